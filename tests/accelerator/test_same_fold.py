@@ -148,7 +148,7 @@ def test_the_sum_over_items_is_that_of_hashlib():
 @pytest.mark.parametrize("most", [2**20, 300])
 @pytest.mark.parametrize("seed", range(5))
 def test_the_state_topic_is_read_alike_also_when_python_takes_over(monkeypatch, seed, most):
-    monkeypatch.setattr(accelerated_state_loading, "_MOST_BYTES", most)
+    monkeypatch.setattr(accelerated_state_loading, "_MAX_BYTES", most)
     rng = Random(seed)
     fast = accelerated_state_loading.FastContents()
     slow = Contents()

@@ -47,7 +47,7 @@ def test_outcomes_are_those_of_the_rows(case: Callable[..., Case], count: int, j
         while not load.is_done:
             load.step()
             here.flush()  # or the last records would grow too old in the producer of a slow machine
-        until(lambda: _is_said(here, work), "every outcome", patience_s=900)
+        until(lambda: _is_said(here, work), "every outcome", timeout_s=900)
         seconds = time.monotonic() - began
         assert [key for key in voters.alerts() if key[0] == "QUARANTINED"] == []
     if jobs < JOBS:

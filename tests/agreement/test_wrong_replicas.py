@@ -54,7 +54,7 @@ def test_wrong_replicas_are_outvoted_and_named(case: Callable[..., Case]) -> Non
         for days in (3_000, 3_600):
             path = here.folder / f"{days}.yaml"
             path.write_text(CONTRACT % days)
-            here.finality("contracts", "apply", str(path), "--wait", "120").ends(0)
+            here.finality("contracts", "apply", str(path), "--wait", "120").assert_exits(0)
         here.await_outcomes(work, here.feed_load(work))
         orders = voters.await_alert("QUARANTINED", "r4").alert
         reads = voters.await_alert("QUARANTINED", "r5").alert
@@ -88,14 +88,14 @@ def test_a_learner_says_what_it_would_say_otherwise(case: Callable[..., Case]) -
     for days in (3_000, 3_600):
         path = here.folder / f"{days}.yaml"
         path.write_text(CONTRACT % days)
-        here.finality("contracts", "apply", str(path), "--wait", "120").ends(0)
+        here.finality("contracts", "apply", str(path), "--wait", "120").assert_exits(0)
     here.await_outcomes(work, here.feed_load(work))
     sound = here.launch("learner", "--replica", "sound")
     wrong = here.launch("learner", "--replica", "wrong", "--plant", "contracts")
     wrong.wait_for_line("DIFFERS: primary partition 0, wrong")
     wrong.wait_for_line("wrong compared ")
     sound.wait_for_line("sound compared ")
-    said = next(row for row in sound.said.splitlines() if row.startswith("sound compared "))
+    said = next(row for row in sound.output.splitlines() if row.startswith("sound compared "))
     assert re.fullmatch(r"sound compared ([0-9,]+) entries with the quorum's: EQUAL \1", said), said
     here.judge(work)
     (only,) = [told for told in read_alerts(here.kafka, here.site.names).values() if told.open]
@@ -127,8 +127,8 @@ def test_the_right_one_of_three_cannot_know_it(case: Callable[..., Case]) -> Non
     assert alert.index == first.number
     assert alert.position == first.position
     verify = here.finality("verify")
-    verify.ends(4)
-    assert f"index {first.number} (input position {first.position})" in verify.said
+    verify.assert_exits(4)
+    assert f"index {first.number} (input position {first.position})" in verify.output
 
 
 @pytest.mark.parametrize("fault", ["stuck:200", "slow:200", "fold:200", "forger", "liar"])

@@ -90,11 +90,11 @@ def test_a_loss_is_named_also_when_the_offset_is_forgotten(kafka: KafkaCase, cas
     kafka.fill(topic, _events("late", 20))
     delete_records(here.site, f"raw.{SOURCE}", 0, 25)
     ingest = here.launch("ingest")
-    ingest.ends(4)
-    assert "starts at 25, but ingest was at 20: retention deleted 5 unread offsets" in ingest.said
+    ingest.assert_exits(4)
+    assert "starts at 25, but ingest was at 20: retention deleted 5 unread offsets" in ingest.output
     command = here.finality("sources", "close-gap", SOURCE, "0")
-    command.ends(0)
-    assert "offsets 20 to 24 are recorded as lost" in command.said
+    command.assert_exits(0)
+    assert "offsets 20 to 24 are recorded as lost" in command.output
 
 
 @pytest.mark.parametrize("left", [0, 5])

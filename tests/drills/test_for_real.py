@@ -42,7 +42,7 @@ class Supervisor:
 
     def step(self) -> None:
         """Start what was named since."""
-        named = [line for line in self._drill.said.splitlines(keepends=True) if line.startswith(START)]
+        named = [line for line in self._drill.output.splitlines(keepends=True) if line.startswith(START)]
         for line in named[self._done :]:
             if line.endswith("\n"):
                 self._here.finality(*shlex.split(line.removeprefix(START)))

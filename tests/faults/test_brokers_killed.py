@@ -112,7 +112,7 @@ def test_too_few_replicas_in_sync_delay_and_nothing_else(whole: Case, stack3: St
     until(lambda: not here.is_in_sync(), "a replica out of sync", load.step)
     short = blocks()
     over = time.monotonic() + seconds
-    until(lambda: time.monotonic() > over, "the end of the fault", load.step, patience_s=seconds + 60)
+    until(lambda: time.monotonic() > over, "the end of the fault", load.step, timeout_s=seconds + 60)
     assert blocks() <= short + 2 * here.site.genesis.partitions, "blocks were taken by two replicas"
     broker.start(deadline_s=120)
     here.await_outcomes(work, load)

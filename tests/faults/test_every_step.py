@@ -71,7 +71,7 @@ class Doomed:
             return
         assert self.running.code == -signal.SIGKILL, f"{self.running} ended with {self.running.code}"
         step = self._left.pop(0)
-        assert f"{step} {LATER.get(step, 1)}" in self.running.said
+        assert f"{step} {LATER.get(step, 1)}" in self.running.output
         self.running = self._next()
 
     def _next(self) -> Running:
@@ -102,7 +102,7 @@ def test_whatever_dies_at_whatever_step_nothing_is_lost_or_counted_twice(case: C
             service.look()
         return all(service.is_through for service in line)
 
-    until(all_died, lambda: "; ".join(str(one.running) for one in line), load.step, patience_s=600)
+    until(all_died, lambda: "; ".join(str(one.running) for one in line), load.step, timeout_s=600)
     load.each = 500
     while load.sent < 10_000:  # half of those jobs end
         load.step()

@@ -79,8 +79,8 @@ def test_what_is_derived_goes_on_without_the_logs_beginning(case: Callable[..., 
     for model in client.scan_iter(f"*{here.namespace}.*:jobs"):
         client.delete(model)
     refused = here.launch("projector", "--slot", "1/2")
-    refused.ends(4)
-    assert "RETENTION_OVERTOOK" in refused.said
+    refused.assert_exits(4)
+    assert "RETENTION_OVERTOOK" in refused.output
     here.await_outcomes(work, load)
     here.judge(work)
     again = here.launch("projector", "--slot", "0/2")

@@ -83,8 +83,8 @@ def _running(here: Case, load: Load) -> Running:
 
 
 def _ends_by_name(service: Running, names: tuple[str, ...], load: Load) -> None:
-    service.ends(4, meanwhile=lambda: None if load.is_done else load.step())
-    last = service.said.strip().splitlines()[-1]
+    service.assert_exits(4, meanwhile=lambda: None if load.is_done else load.step())
+    last = service.output.strip().splitlines()[-1]
     assert last.startswith(tuple(f"finality: {name}: " for name in names)), last
 
 
@@ -167,7 +167,7 @@ def test_a_log_that_lost_what_a_flush_had_seen_is_named_at_the_start(case: Calla
     log.put([[rows[0], *rows] for rows in saved])  # whole, each block one offset further on
     service = here.launch("reconciler")
     service.wait_for_line("recovered 2 partitions")
-    assert "2 from the state" in service.said
+    assert "2 from the state" in service.output
     here.restart_log_watcher()
     load.each = 50
     here.await_outcomes(work, load)

@@ -40,4 +40,4 @@ def test_rejected_records_keep_their_bytes_and_their_neighbours(case: Callable[.
         assert all(json.loads(row.entry)["code"] for row in found)
         return sorted([row.value or b"" for row in found])
 
-    until(lambda: letters() == sorted(bad), lambda: f"dead letters are {letters()}", patience_s=90)
+    until(lambda: letters() == sorted(bad), lambda: f"dead letters are {letters()}", timeout_s=90)

@@ -43,14 +43,14 @@ def test_a_quiet_topic_keeps_a_tail_and_an_emptied_one_stops_by_name(case: Calla
     next(iter(admin.delete_topics([here.site.names.topic("progress")]).values())).result(60)
 
     stopped = here.launch("projector")
-    stopped.ends(4)
-    assert "TAIL_GONE" in stopped.said
-    assert "finality setup resume" in stopped.said
+    stopped.assert_exits(4)
+    assert "TAIL_GONE" in stopped.output
+    assert "finality setup resume" in stopped.output
     last = str(seen["outcomes"][-1].index)
-    here.finality("setup", "resume", "outcomes", "--partition", "0", "--after", last).ends(0)
+    here.finality("setup", "resume", "outcomes", "--partition", "0", "--after", last).assert_exits(0)
     again = here.finality("setup", "resume", "outcomes", "--partition", "0", "--after", last)
-    again.ends(2)
-    assert "the projector resumes automatically" in again.said
+    again.assert_exits(2)
+    assert "the projector resumes automatically" in again.output
     here.launch("projector")
     here.launch("reconciler", "--lease-ms", "1000")
     here.await_outcomes(work, load)

@@ -20,7 +20,7 @@ from support.servers.prometheus import Prometheus
 from support.waiting import until
 
 NAMES = ("r1", "r2", "r3", "r4", "r5")
-PATIENCE_S = 180
+TIMEOUT_S = 180
 
 
 @pytest.fixture
@@ -46,7 +46,7 @@ def prometheus(tmp_path: Path) -> Iterator[Prometheus]:
 
 def fires(prometheus: Prometheus, *wanted: tuple[str, str]) -> None:
     """Wait until all of these fire."""
-    until(lambda: set(wanted) <= prometheus.firing(), lambda: f"{wanted}; {prometheus.firing()}", patience_s=PATIENCE_S)
+    until(lambda: set(wanted) <= prometheus.firing(), lambda: f"{wanted}; {prometheus.firing()}", timeout_s=TIMEOUT_S)
 
 
 def passes(prometheus: Prometheus, *over: str) -> None:
@@ -54,7 +54,7 @@ def passes(prometheus: Prometheus, *over: str) -> None:
     until(
         lambda: not {name for name, _ in prometheus.firing()} & set(over),
         lambda: f"the end of {over}; {prometheus.firing()}",
-        patience_s=PATIENCE_S,
+        timeout_s=TIMEOUT_S,
     )
 
 

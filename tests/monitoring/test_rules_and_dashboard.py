@@ -9,7 +9,7 @@ import subprocess
 import pytest
 import yaml
 
-from finality.core.metrics import FIGURES
+from finality.core.metrics import METRIC_DEFINITIONS
 from support.servers.prometheus import RULES, tool
 from support.tree import ROOT
 
@@ -20,9 +20,12 @@ PROBLEMS = (ROOT / "docs" / "PROBLEMS.md").read_text()
 def served() -> set[str]:
     """Names as Prometheus keeps them."""
     parts = {
-        name + end for name, row in FIGURES.items() if row.kind == "histogram" for end in ("_bucket", "_sum", "_count")
+        name + end
+        for name, row in METRIC_DEFINITIONS.items()
+        if row.kind == "histogram"
+        for end in ("_bucket", "_sum", "_count")
     }
-    return set(FIGURES) | parts | {"finality_build_info"}
+    return set(METRIC_DEFINITIONS) | parts | {"finality_build_info"}
 
 
 def test_prometheus_takes_the_rules() -> None:

@@ -34,4 +34,4 @@ def test_records_of_six_sources_shuffled_and_doubled_in_one_topic_reach_every_tr
     assert all(not report.error for report in appender.poll())
     for recorded in sets:
         await_truth(case, recorded.source, truth_of(recorded))
-    case.finality("verify").ends(0)
+    case.finality("verify").assert_exits(0)

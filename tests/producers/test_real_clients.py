@@ -27,7 +27,7 @@ from support.servers.environments import clean_variables, programs_of
 from support.waiting import until
 
 HERE = Path(__file__).parent
-PATIENCE_S = 600.0
+TIMEOUT_S = 600.0
 AIRFLOW = 'export AIRFLOW_HOME="$PWD"; airflow db migrate && exec airflow dags test night'
 ENDINGS = {  # in the words of dbt and of Airflow
     "error": "FAILED",
@@ -73,7 +73,7 @@ class Producers:
     def ended(self, namespace: str, code: int) -> Path:
         """Wait for the end of a program; its folder."""
         running = self._running[namespace]
-        until(lambda: running.code is not None, lambda: f"the end of {running}", patience_s=PATIENCE_S)
+        until(lambda: running.code is not None, lambda: f"the end of {running}", timeout_s=TIMEOUT_S)
         assert running.code == code, running
         return self._folder / namespace
 
@@ -97,7 +97,7 @@ class Producers:
             said = {job.split("/", 3)[3]: ending_of(pair) for job, pair in self._case.watch.latest_outcomes.items()}
             return {job: ending for job, ending in said.items() if job.split("/")[1].partition("%2F")[0] in runs}
 
-        until(lambda: found() == truth, lambda: f"{truth}, found {found()}", patience_s=PATIENCE_S)
+        until(lambda: found() == truth, lambda: f"{truth}, found {found()}", timeout_s=TIMEOUT_S)
 
     def close(self) -> None:
         """End what still runs."""

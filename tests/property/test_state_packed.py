@@ -23,7 +23,7 @@ from support.histories.effort import search_settings
 @pytest.fixture(autouse=True, scope="module")
 def _packed() -> Iterator[None]:
     with (
-        patch.multiple(finished_jobs, _FULL=2, _LATEST=1, _MOST=2, _OPEN=1),
+        patch.multiple(finished_jobs, _FULL=2, _LATEST=1, _MAX_UNCOMPRESSED=2, _OPEN=1),
         patch.object(state, "MANY", 3),
         patch.object(state_topic, "MANY", 3),
     ):

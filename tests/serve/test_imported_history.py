@@ -43,11 +43,11 @@ def test_the_import_pages_nobody_and_a_new_failure_is_named(serve, stack1, tmp_p
         assert [row["display_name"] for row in found] == ["billing-export"] * 14
 
         report("sitemap-1", "FAILED", message="disk <b>full</b>", url="https://ci.example.com/1")
-        until(lambda: hook.told, "the alert")
+        until(lambda: hook.notifications, "the alert")
         assert statuses()["sitemap"] == "failing"
         report("sitemap-2", "SUCCEEDED")
-        until(lambda: len(hook.told) > 1, "the resolution")
-        assert [kind for kind, _ in hook.told] == ["opened", "resolved"]
+        until(lambda: len(hook.notifications) > 1, "the resolution")
+        assert [kind for kind, _ in hook.notifications] == ["opened", "resolved"]
         for text in ("sitemap-1", "disk <b>full</b>", "https://ci.example.com/1"):
             assert text in json.dumps(hook.bodies[0])
     finally:

@@ -28,7 +28,7 @@ from finality.lab.simulation.failures.plan import Fault
 from finality.lab.simulation.scheduler import MS
 from finality.lab.simulation.simulated_site import SimulatedSite
 from finality.lab.simulation.workload import RAW, Work
-from finality.verify import Finding
+from finality.verify import CheckFailure
 from finality.verify.drill_report.measurements import compute
 from finality.verify.drill_report.read_report_folder import Folder
 from support.histories.drill_folder import DrillFolder
@@ -47,7 +47,7 @@ def played() -> SimulatedSite:
     judged: list[SimulatedSite] = []
     judge = run.judge
 
-    def look(site: SimulatedSite, work: Work) -> list[Finding]:
+    def look(site: SimulatedSite, work: Work) -> list[CheckFailure]:
         judged.append(site)
         return judge(site, work)
 

@@ -13,7 +13,7 @@ from finality.lab.simulation.failures.plan import KINDS, Fault
 from finality.lab.simulation.run import run_seed
 from finality.lab.simulation.scheduler import World
 from finality.lab.simulation.seeds import Case, Report, Summary, add_to_corpus, read_corpus, run_cases
-from finality.verify import Finding
+from finality.verify import CheckFailure
 from simulation.mutants import AGEING, CORPUS, MUTANTS, Mutant, hunt
 from support.command import faults_of, finality
 
@@ -97,7 +97,7 @@ def test_a_fault_that_is_left_out_does_not_move_the_others() -> None:
 def test_a_corpus_keeps_what_failed_with_the_faults_that_suffice(tmp_path: Path) -> None:
     path = tmp_path / "corpus.ndjson"
     [report] = run_cases([Case(3, faults=(Fault(1.0, "pause", "r1", 2.0), Fault(2.0, "crash", "i1", 1.0)))])
-    broken = report._replace(outcome=report.outcome._replace(findings=[Finding("LOST", "a job")]), kept=(1,))
+    broken = report._replace(outcome=report.outcome._replace(findings=[CheckFailure("LOST", "a job")]), kept=(1,))
     for _ in range(2):
         add_to_corpus(path, [broken])
     assert read_corpus(path) == [Case(3, faults=(Fault(2.0, "crash", "i1", 1.0),), found="LOST a job ")]

@@ -21,7 +21,7 @@ def test_what_a_killed_copier_left_is_completed(sites: Callable[..., SiteCase], 
     here.launch("reconciler", "--lease-ms", "1000")
     load = here.feed_load(work, each=20)
     killed = here.copier("--at", f"{step}:kill")
-    killed.ends(-signal.SIGKILL, meanwhile=load.step)
+    killed.assert_exits(-signal.SIGKILL, meanwhile=load.step)
     here.copier()
     here.await_outcomes(work, load)
     here.judge(work)

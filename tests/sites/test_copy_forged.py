@@ -107,4 +107,4 @@ def test_a_standby_tells_changed_events_from_a_wrong_fold(sites: Callable[..., S
     assert spoiled["difference"]["class"] == "INPUT"
     assert finality("--config", here.config, "verify", "--against", "dr", folder=here.folder).code == 0
     standby.wait_for_line("QUARANTINED: dr partition 1")
-    assert "(INPUT)" in standby.said
+    assert "(INPUT)" in standby.output

@@ -18,7 +18,7 @@ def test_a_standby_that_does_not_run_holds_the_version_back(sites: Callable[...,
         def ended() -> bool:
             command = here.finality("site", "fold", "3")
             until(lambda: command.code is not None, lambda: f"the end of {command}")
-            return command.code == code and words in command.said
+            return command.code == code and words in command.output
 
         return ended
 

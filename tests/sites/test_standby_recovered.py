@@ -27,7 +27,7 @@ def test_a_standby_goes_on_from_its_own_state(sites: Callable[..., SiteCase]) ->
         delete_records(here.dr, "input", partition, marker.offset)
     again = here.launch(*words)
     again.wait_for_line("recovered 2 partitions", load.step)
-    assert "2 from the state" in again.said
+    assert "2 from the state" in again.output
     load.each = 50
     here.await_outcomes(work, load)
     here.judge(work)

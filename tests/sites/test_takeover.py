@@ -55,7 +55,7 @@ def test_a_site_is_lost_with_its_brokers_and_comes_back(sites: Callable[..., Sit
     load.finish()
     here.flush()
     here.verify_site(here.dr, work)
-    here.finality("site", "fork").ends(0)
+    here.finality("site", "fork").assert_exits(0)
 
 
 def test_a_site_that_goes_on_after_it_was_replaced_ends_and_nothing_of_it_counts(
@@ -69,21 +69,21 @@ def test_a_site_that_goes_on_after_it_was_replaced_ends_and_nothing_of_it_counts
     frozen.signal(signal.SIGSTOP)
     told = here.take_over("--forced", "--accept-fork")
     assert told["debts"] == []
-    near[1].ends(5, meanwhile=load.step)
-    here.launch("ingest").ends(5)
+    near[1].assert_exits(5, meanwhile=load.step)
+    here.launch("ingest").assert_exits(5)
     here.finality("run", "ingest", "--from", "primary", "--site", "dr")
     frozen.signal(signal.SIGCONT)
     load.finish()
     here.flush()
     here.verify_site(here.dr, work)
     fork = here.finality("site", "fork")
-    fork.ends(0)
+    fork.assert_exits(0)
     (row,) = takeovers_of(load_context(str(here.config)), 5)
     assert [row[name] for name in ("epoch", "old", "new", "planned", "owed")] == [2, "primary", "dr", False, 0]
     assert row["not_copied"] is not None, row["trouble"]
     status = here.finality("site", "status", "--json")
     until(lambda: status.code is not None, "the status")
-    first, second = json.loads(status.said[status.said.index("{") : status.said.rindex("}") + 1])["sites"]
+    first, second = json.loads(status.output[status.output.index("{") : status.output.rindex("}") + 1])["sites"]
     assert first["role"] == "archive"
     assert second["role"] == "active"
     assert second["epoch"] == 2
@@ -116,11 +116,11 @@ def test_a_takeover_that_is_killed_again_and_again_goes_on(sites: Callable[..., 
     load, _ = running(here, work)
     for last_word in ("dr is taking over", "certified", "copied"):
         tool = here.finality("site", "takeover", "--planned", "--to", "dr")
-        until(lambda tool=tool, word=last_word: word in tool.said or tool.code is not None, last_word, load.step)
+        until(lambda tool=tool, word=last_word: word in tool.output or tool.code is not None, last_word, load.step)
         tool.kill()
     rivals = [here.finality("site", "takeover", "--planned", "--to", "dr") for _ in range(2)]
     for rival in rivals:
-        rival.ends(0, meanwhile=load.step)
+        rival.assert_exits(0, meanwhile=load.step)
     here.finality("run", "ingest", "--from", "primary", "--site", "dr")
     load.finish()
     here.flush()
@@ -136,13 +136,13 @@ def test_a_planned_takeover_and_back_in_the_same_topics(sites: Callable[..., Sit
     assert told["kind"] == "planned"
     assert told["to"] == "dr"
     assert told["epoch"] == 2
-    near[1].ends(5, meanwhile=load.step)
+    near[1].assert_exits(5, meanwhile=load.step)
     here.write_input(0, b'{"at":"1"}', ((KIND, TICK),))  # behind its end: it counts for nobody, also when read later
     here.finality("run", "ingest", "--from", "primary", "--site", "dr")
     here.finality("run", "copier", "--from", "dr", "--site", "primary")
     load.step(len(work.rows) // 3)
     back = here.finality("site", "failback", "--wait", "240")
-    back.ends(0, meanwhile=load.step)
+    back.assert_exits(0, meanwhile=load.step)
     here.finality("run", "ingest")
     load.finish()
     here.flush()
@@ -173,7 +173,7 @@ def test_after_a_fork_the_first_site_goes_on_in_new_topics(sites: Callable[..., 
     back.wait_for_line("  start: finality run copier", meanwhile=load.step)
     here.finality("run", "copier", "--from", "dr", "--site", "primary")
     here.launch("reconciler", "--lease-ms", "1000")
-    back.ends(0, meanwhile=load.step)
+    back.assert_exits(0, meanwhile=load.step)
     here.finality("run", "ingest")
     load.finish()
     here.flush()

@@ -71,7 +71,7 @@ def test_there_and_back_twice_under_load(sites: Callable[..., SiteCase]) -> None
             lambda ready=ready: finality("--config", here.config, *ready, folder=here.folder).code == 0, site, load.step
         )
         tool = here.finality("site", "takeover", "--planned", "--to", site, "--wait", "240")
-        tool.ends(0, meanwhile=load.step)
+        tool.assert_exits(0, meanwhile=load.step)
         here.finality("run", "copier", "--from", site, "--site", other)
         here.finality("run", "ingest", *(() if site == "primary" else ("--from", "primary", "--site", "dr")))
     load.finish()

@@ -30,7 +30,7 @@ def test_it_takes_over_when_the_site_is_gone_and_its_witness_agrees(sites: Calla
     watcher.wait_for_line("no failover: the witness test -e")
     assert not fenced.exists()
     word.touch()
-    watcher.ends(0)
+    watcher.assert_exits(0)
     assert fenced.exists()
     load.finish()
     here.flush()

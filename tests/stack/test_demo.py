@@ -116,7 +116,7 @@ def test_the_commands_that_it_names_work(shown: Shown) -> None:
 def test_the_dashboard_that_it_names_opens(shown: Shown, tmp_path: Path) -> None:
     api = finality(tmp_path / "api.log", shown.context, "run", "api", "--listen", "127.0.0.1:0")
     try:
-        found = until(lambda: re.search(r"listens at (http://[0-9.:]+)", api.said), lambda: f"the address of {api}")
+        found = until(lambda: re.search(r"listens at (http://[0-9.:]+)", api.output), lambda: f"the address of {api}")
         with urlopen(found[1], timeout=120) as page:
             assert b"Finality" in page.read()
     finally:

@@ -21,7 +21,7 @@ from finality.lab.stack.stack_folder import alone
 from finality.lab.stack.stack_plan import read_plan, write_plan
 from finality.lab.stack.status import survey
 from finality.settings import load_context
-from support.servers.stack_case import PATIENCE_S, Folder, alive, folder, warm_cache
+from support.servers.stack_case import TIMEOUT_S, Folder, alive, folder, warm_cache
 
 __all__ = ["folder"]
 
@@ -63,19 +63,19 @@ def test_up_gives_two_sites_that_answer_and_down_ends_them(folder: Folder) -> No
 
 
 def test_a_stack_that_was_stopped_comes_back_with_its_data(folder: Folder) -> None:
-    first = Stack.start(folder.stacks, with_dr=False, deadline_s=PATIENCE_S)
+    first = Stack.start(folder.stacks, with_dr=False, deadline_s=TIMEOUT_S)
     redis.Redis.from_url(first.redis_url).set("kept", "yes")
     cluster = AdminClient({"bootstrap.servers": first.primary.bootstrap}).list_topics(timeout=60).cluster_id
     first.stop_all()
 
-    second = Stack.start(folder.stacks, with_dr=False, deadline_s=PATIENCE_S)
+    second = Stack.start(folder.stacks, with_dr=False, deadline_s=TIMEOUT_S)
     assert cluster == AdminClient({"bootstrap.servers": second.primary.bootstrap}).list_topics(timeout=60).cluster_id
     assert redis.Redis.from_url(second.redis_url).get("kept") == b"yes"
 
     second.brokers()[0].kill()
     assert second.redis is not None
     second.redis.pause()
-    second.heal(PATIENCE_S)
+    second.heal(TIMEOUT_S)
     assert {"ready"} == {row.state for row in survey(second.home)}
 
     with pytest.raises(UsageError, match=r"has broker count 1, not 3; .* --delete"):
@@ -115,7 +115,7 @@ def test_ctrl_c_ends_what_was_begun(folder: Folder, number: signal.Signals) -> N
     tool = folder.tool("up")
     folder.until(lambda: {"primary-1", "dr-1", "redis"} <= set(folder.running()), "the brokers to be started")
     tool.send_signal(number)
-    _, err = tool.communicate(timeout=PATIENCE_S)
+    _, err = tool.communicate(timeout=TIMEOUT_S)
     assert tool.returncode == 130
     assert "nothing of the stack was left running" in err
     assert "Traceback" not in err
@@ -149,7 +149,7 @@ def test_two_commands_at_once_exclude_each_other(folder: Folder) -> None:
 
 
 def test_stacks_live_side_by_side_by_name(folder: Folder) -> None:
-    both = [Stack.start(folder.stacks, name, with_dr=False, deadline_s=PATIENCE_S) for name in ("left", "right")]
+    both = [Stack.start(folder.stacks, name, with_dr=False, deadline_s=TIMEOUT_S) for name in ("left", "right")]
     assert set(both[0].plan.ports).isdisjoint(both[1].plan.ports)
     both[0].stop_all()
     assert folder.running("left") == []
@@ -166,9 +166,9 @@ def test_the_second_start_makes_an_archive_of_classes_and_brokers_use_it(
     shutil.copytree(warm, folder.path / "cache" / "finality", ignore=shutil.ignore_patterns("classes-*"))
     said: list[str] = []
     for name in ("first", "second"):
-        Stack.start(folder.stacks, name, with_dr=False, deadline_s=PATIENCE_S, progress=said.append).delete()
+        Stack.start(folder.stacks, name, with_dr=False, deadline_s=TIMEOUT_S, progress=said.append).delete()
     assert sum("class archive for Kafka" in line for line in said) == 1
-    third = Stack.start(folder.stacks, "third", with_dr=False, deadline_s=PATIENCE_S)
+    third = Stack.start(folder.stacks, "third", with_dr=False, deadline_s=TIMEOUT_S)
     command = subprocess.run(
         ["ps", "-ww", "-o", "args=", "-p", str(third.brokers()[0].pid)], capture_output=True, text=True, check=True
     ).stdout
@@ -197,7 +197,7 @@ def test_a_record_never_names_a_stranger(tmp_path: Path) -> None:
 
 
 def test_data_of_another_kafka_is_not_touched(folder: Folder) -> None:
-    stack = Stack.start(folder.stacks, with_dr=False, deadline_s=PATIENCE_S)
+    stack = Stack.start(folder.stacks, with_dr=False, deadline_s=TIMEOUT_S)
     stack.stop_all()
     plan = read_plan(stack.home)
     assert plan is not None

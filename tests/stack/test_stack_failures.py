@@ -14,7 +14,7 @@ import pytest
 from finality.core.errors import DependencyError
 from finality.lab.stack import Stack, stop_stack
 from finality.lab.stack.status import survey
-from support.servers.stack_case import PATIENCE_S, Folder, folder, warm_cache
+from support.servers.stack_case import TIMEOUT_S, Folder, folder, warm_cache
 
 __all__ = ["folder"]
 
@@ -85,7 +85,7 @@ def test_without_network_a_first_start_is_one_line_and_a_warm_one_works(folder: 
     assert "HTTPS_PROXY" in line
     assert not list((folder.path / "empty").rglob("*.jar"))
 
-    Stack.start(folder.stacks, "warm", with_dr=False, deadline_s=PATIENCE_S).delete()  # now the cache has all
+    Stack.start(folder.stacks, "warm", with_dr=False, deadline_s=TIMEOUT_S).delete()  # now the cache has all
     folder.run("up", "--timeout", "150", **away)
 
 

@@ -16,6 +16,7 @@ from finality.core.log.read_entries import leads_to
 from finality.core.records import Record
 from finality.core.results.job_table import Checkpoint, encode_checkpoint
 from finality.core.results.success_rate import Achieved
+from finality.index.run_merging import inherit
 from finality.index.write_index import Change, Ended, IndexWriter, change_of, count_ended
 from finality.kafka.client.read_to_end import read_to_end, start_offsets
 from finality.site.open_site import OpenSite
@@ -70,7 +71,7 @@ class Backfill:
                     change.run.certified_ms = change.changed
                     past.append(change)
                     count_ended(ended, change.run)
-                    changes.setdefault(change.run.job, change).run.inherit(change.run)
+                    inherit(changes.setdefault(change.run.job, change).run, change.run)
         place = Checkpoint("", offset, tip)
         earlier = [changes.pop(job).run for job in list(changes) if self._writer.is_proven(job)]
         position = {self._partition: encode_checkpoint(place) if count else b""}

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from finality.index.database import Database, placeholders
 from finality.index.job_query import DUE, MISS, OPEN, RERUNS, JobQuery
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = ["HOUR", "KIND", "Kind", "Where", "count_by_contract", "count_by_outcome", "is_of_kind", "kind_where"]
 
@@ -31,7 +31,7 @@ class Kind(NamedTuple):
     phase: str
 
     @classmethod
-    def of(cls, run: Run) -> Kind:
+    def of(cls, run: StoredRun) -> Kind:
         """The kind of a job with this latest entry."""
         flags = DUE * (not run.outcome and run.due) | MISS * bool(run.miss)
         contract = RERUNS if run.is_rerun else run.contract[0]

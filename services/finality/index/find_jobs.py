@@ -25,7 +25,7 @@ __all__ = [
 ]
 
 _LATEST = 2**63 - 1
-_MOST_KINDS = 300  # More kinds than this are not queried one by one.
+_MAX_KINDS = 300  # More kinds than this are not queried one by one.
 _UNGROUPED = " and series is null"
 _COMMON = 2_000  # A label that more jobs have narrows a search less than a text does.
 _LOOKED_AT = 10_000  # the number of newest jobs that are scanned first
@@ -121,8 +121,8 @@ def _few_kinds(base: Database, query: JobQuery, where: Where) -> list[int] | Non
     is_filtered = query.tenant or query.source or query.contract or query.outcome or query.owing or query.unmet
     if query.tenants is None and not is_filtered:
         return None
-    rows = base.execute(f"select id from kinds where {where.sql} limit {_MOST_KINDS + 1}", where.values).fetchall()
-    return [kind for (kind,) in rows] if len(rows) <= _MOST_KINDS else None
+    rows = base.execute(f"select id from kinds where {where.sql} limit {_MAX_KINDS + 1}", where.values).fetchall()
+    return [kind for (kind,) in rows] if len(rows) <= _MAX_KINDS else None
 
 
 def _by_kind(

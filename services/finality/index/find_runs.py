@@ -18,8 +18,10 @@ _LATEST = 2**63 - 1
 class RunQuery(NamedTuple):
     """A query for the runs of a series or a contract. Set either `series` or `contract`.
 
-    `since` and `until` are inclusive bounds on `Run.began`. Each of `labels` is `name=value`. If `outcomes` is set,
-    only runs with one of them match, where "" means open. If `member` is set, only the runs of the series whose member
+    `since` and `until` are inclusive bounds on `StoredRun.began`. Each of `labels` is `name=value`.
+
+    If `outcomes` is set, only runs with one of them match, where "" means open.
+    If `member` is set, only the runs of the series whose member
     overlaps it match; it cannot be combined with `labels`. `tie` orders that member's runs that have the same time.
     """
 

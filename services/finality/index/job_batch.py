@@ -17,7 +17,8 @@ from finality.index.packed_entries import intact, unpack
 from finality.index.past_entries import period_time, write_past
 from finality.index.places import bounded_time, changed_ms
 from finality.index.recoveries import ChangedJob
-from finality.index.runs import Run, decode_run
+from finality.index.run_merging import decode_run, encode_inherited
+from finality.index.runs import StoredRun
 from finality.index.search_text import searchable, shares_texts
 from finality.index.series_table import refresh_series
 from finality.index.timeline.adapter.executions import ContractOf, attempt_of
@@ -68,7 +69,7 @@ class Job(msgspec.Struct, gc=False):
 
     id: int
     place: int
-    run: Run
+    run: StoredRun
     entry: Entry
     stored: _Stored | None = None
     is_irregular: bool = False
@@ -101,7 +102,7 @@ class JobBatch:
             self.load([key])
         return self._jobs[key]
 
-    def put(self, run: Run, place: int, entry: Entry) -> Job:
+    def put(self, run: StoredRun, place: int, entry: Entry) -> Job:
         """Insert a job, or replace its latest entry."""
         if (job := self.get(run.job)) is None:
             self._last_id += 1
@@ -117,13 +118,13 @@ class JobBatch:
         """Save the job's current entry in the table `past` before it is replaced, because reports need it."""
         run, entry = job.run, job.entry
         job.is_irregular = True
-        self._past.append((job.id, entry.number, period_time(run), job.place, entry.entry, run.encode_inherited()))
+        self._past.append((job.id, entry.number, period_time(run), job.place, entry.entry, encode_inherited(run)))
 
     def keep_as_undone(self, job: Job) -> None:
         """Save the job's current entry in the table `undone`, so that alerting still sees a miss that is
         later cleared.
         """
-        self._undone.append((job.id, *job.entry, job.run.encode_inherited(), job.place))
+        self._undone.append((job.id, *job.entry, encode_inherited(job.run), job.place))
 
     def add_rerun(self, key: str, original: Job) -> None:
         """Record that a job counts as an attempt of another."""
@@ -154,7 +155,7 @@ class JobBatch:
             job.run.certified_ms = changed_ms(job.place)
             at = bounded_time(job.run, job.run.began, job.place)
             values, job.stored = _columns(job, at, kind, kind_ids[kind], series_ids.get(name), is_shared)
-            entry = (*job.entry, job.run.encode_inherited(), job.id)
+            entry = (*job.entry, encode_inherited(job.run), job.id)
             if before is None:
                 rows[_INSERT].append((*values, job.run.job))
                 rows[_INSERT_ENTRY].append(entry)

@@ -39,11 +39,11 @@ class JobQuery(NamedTuple):
     - `since`, `until`: bounds on the time when it ended, in ns UTC. `until` is excluded.
     - `text`: any part of its key.
     - `phrase`: the same search as `searchable` text, which may instead be part of its name, series or message.
-    - `series`: see `Run.group`. `ungrouped` selects the jobs that are in no series.
+    - `series`: see `StoredRun.group`. `ungrouped` selects the jobs that are in no series.
     - `labels`: each as `name=value`.
     - `parent`: the key of its parent job.
     - `unmet`: it is a miss or overdue.
-    - `order`: by latest change, or by event time (`Run.began`).
+    - `order`: by latest change, or by event time (`StoredRun.began`).
     - `hidden`: the tenant and name of each series whose runs are left out. Counts ignore it.
     """
 

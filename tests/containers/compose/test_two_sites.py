@@ -39,7 +39,7 @@ def test_every_outcome_is_the_known_truth_at_both_sites(sites: Project, tmp_path
 
 
 def test_dashboard_and_alerts_start_once_there_is_a_token(sites: Project) -> None:
-    made = sites.ask("api", "token", "add", "--name", "test", "--role", "reader", "--tenant", "acme", "--json")
+    made = sites.finality("api", "token", "add", "--name", "test", "--role", "reader", "--tenant", "acme", "--json")
     assert made.code == 0, made
     sites.compose("--profile api up --detach --wait")
     curl = ["curl", "--silent", "--header", f"Authorization: Bearer {made.document['token']}"]
@@ -49,7 +49,7 @@ def test_dashboard_and_alerts_start_once_there_is_a_token(sites: Project) -> Non
         answer = subprocess.run(asked, capture_output=True, check=True, timeout=60).stdout
         return [row["key"] for row in json.loads(answer).get("jobs", [])]
 
-    until(lambda: "acme/canonical/nightly/training/ranking-0309" in jobs(), "the job", patience_s=300)
+    until(lambda: "acme/canonical/nightly/training/ranking-0309" in jobs(), "the job", timeout_s=300)
 
 
 def test_the_image_is_small_and_without_rights(engine: Engine) -> None:

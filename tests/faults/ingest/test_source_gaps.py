@@ -42,8 +42,8 @@ def test_a_batch_that_the_broker_refuses_ends_ingest_before_its_offsets_are_stor
         lambda: load.step(limit=200),
     )
     here.set_input("max.message.bytes", 100)
-    ingest.ends(3, meanwhile=load.step)
-    assert "the broker rejected a record" in ingest.said
+    ingest.assert_exits(3, meanwhile=load.step)
+    assert "the broker rejected a record" in ingest.output
     here.set_input("max.message.bytes", 1_179_660)
     load.finish()
     here.launch("ingest")
@@ -77,11 +77,11 @@ def test_records_that_retention_took_unread_are_named_and_ingest_goes_on(case: C
     stands = progress_of(here.kafka, group, topic, 0).committed
     here.expire(f"raw.{SOURCE}", 0, stands)
     delete_before(here.kafka, topic, 0, stands + len(lost))
-    here.launch("ingest").ends(4)
+    here.launch("ingest").assert_exits(4)
     for answer in (f"offsets {stands} to {stands + 19} are recorded as lost", "nothing is missing"):
         command = here.finality("sources", "close-gap", SOURCE, "0")
-        command.ends(0)
-        assert answer in command.said
+        command.assert_exits(0)
+        assert answer in command.output
     here.launch("ingest")
     here.launch("reconciler")
     here.await_outcomes(kept)

@@ -33,7 +33,7 @@ def site(stack1: Stack, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Se
     made = ServedSite(stack1, tmp_path_factory.mktemp("api"))
     try:
         text = packaged("contracts/models.yaml").read_text("utf-8")
-        applied = until(lambda: made.ask("contracts", "PUT", {"text": text}), "the contract")
+        applied = until(lambda: made.request("contracts", "PUT", {"text": text}), "the contract")
         assert applied["name"] == "nightly-models"
         made.replay_model_runs()
         yield made
@@ -43,14 +43,14 @@ def site(stack1: Stack, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Se
 
 def test_every_address_answers(site: ServedSite) -> None:
     for path in PLAIN:
-        assert until(lambda path=path: site.ask(path) is not None, path)
-    state = site.ask(f"jobs/{KEY}/contract-state")
+        assert until(lambda path=path: site.request(path) is not None, path)
+    state = site.request(f"jobs/{KEY}/contract-state")
     assert state["outcome"] == "VIOLATED"
     assert state["delta"] == {"metrics.accuracy": "UNMET"}
-    history = site.ask(f"jobs/{KEY}/history")
+    history = site.request(f"jobs/{KEY}/history")
     assert history[-1]["index"] == state["proof"]["index"]
-    assert site.ask(f"jobs/{KEY}/verify", "POST")["ok"] is True
-    partitions = site.ask("partitions")
+    assert site.request(f"jobs/{KEY}/verify", "POST")["ok"] is True
+    partitions = site.request("partitions")
     assert len(partitions) == 2
     assert sum(row["published"] for row in partitions) > len(EXPECTED_OUTCOMES)
 
@@ -73,7 +73,7 @@ def test_a_stream_goes_on_after_a_restart(site: ServedSite) -> None:
         lines = iter(stream.readline, b"")
         last = next(line for line in lines if line.startswith(b"id: ")).decode().removeprefix("id: ").strip()
         site.api.stop()
-        site.api.ends(0)
+        site.api.assert_exits(0)
         assert list(lines)[-1:] in ([], [b"\n"]), "it ends between two events"
     event = '{"job": "acme/canonical/nightly/training/late", "phase": "SUCCEEDED", "at": "2026-03-12T00:00:00Z"}\n'
     (site.folder / "late.ndjson").write_text(event)

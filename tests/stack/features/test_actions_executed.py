@@ -60,10 +60,10 @@ def test_a_failed_job_is_run_again_and_its_history_says_why_and_how(site: Served
     (site.folder / "first.ndjson").write_text(json.dumps(event) + "\n")
     executor = site.services[-1]
     site.command("actions", "pause", "--owner", "ada", "--reason", "the cluster moves")
-    until(lambda: "ada paused all actions: the cluster moves" in executor.said, lambda: f"the pause of {executor}")
+    until(lambda: "ada paused all actions: the cluster moves" in executor.output, lambda: f"the pause of {executor}")
     site.command("replay", "--source", "canonical", str(site.folder / "first.ndjson"))
     site.command("actions", "resume")
-    until(lambda: site.outcomes().get(JOB) == "SATISFIED", lambda: f"{site.outcomes()}\n{executor.said}")
+    until(lambda: site.outcomes().get(JOB) == "SATISFIED", lambda: f"{site.outcomes()}\n{executor.output}")
     shown = finality("--config", site.config, "jobs", "show", JOB, "--json", folder=site.folder).document
     assert "command" in [row["kind"] for row in shown["history"]]
     (order,) = shown["orders"]

@@ -82,7 +82,7 @@ def test_each_order_counts_once_whoever_dies(site: ServedSite, target: ActionTar
     until(lambda: slow.seen >= 1, lambda: f"an order under way; {first}, {second}")
     for executor in (first, second):
         executor.signal(signal.SIGKILL)
-        executor.ends(-signal.SIGKILL)
+        executor.assert_exits(-signal.SIGKILL)
     third = site.run("executor")
     site.services.append(third)
     slow.may.set()

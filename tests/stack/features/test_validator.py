@@ -136,5 +136,5 @@ def test_people_are_told_once_of_drift_probes_and_outcomes(case: Case) -> None:
     receipt = json.loads(case.site.command("alerts", "why", key, "--json"))
     assert faults_of("alerts-why", receipt) == []
     assert [row["state"] for row in receipt["notifications"]] == ["sent"]
-    until(lambda: case.site.ask(f"jobs/{key}/notifications") == receipt, "the same receipt from the API")
+    until(lambda: case.site.request(f"jobs/{key}/notifications") == receipt, "the same receipt from the API")
     assert "did not miss its contract" in case.site.command("alerts", "why", key.replace("-1", "-2"))

@@ -276,7 +276,7 @@ def test_a_broker_that_stands_still_is_silence_and_then_goes_on(kafka: KafkaCase
 
 
 def test_a_client_that_silently_stops_fetching_a_partition_is_replaced(kafka, monkeypatch):
-    monkeypatch.setattr("finality.kafka.client.reader._FIRST_PATIENCE_NS", 10**9)
+    monkeypatch.setattr("finality.kafka.client.reader._FIRST_TIMEOUT_NS", 10**9)
     topic = kafka.topic(partitions=2)
     kafka.fill(topic, [b"before"], 1)
     reader = open_reader(kafka, topic, {0: 0, 1: 0})
@@ -288,7 +288,7 @@ def test_a_client_that_silently_stops_fetching_a_partition_is_replaced(kafka, mo
 
 
 def test_a_commit_marker_at_the_end_is_no_stall(kafka, monkeypatch):
-    monkeypatch.setattr("finality.kafka.client.reader._FIRST_PATIENCE_NS", 10**9)
+    monkeypatch.setattr("finality.kafka.client.reader._FIRST_TIMEOUT_NS", 10**9)
     topic = kafka.topic()
     producer = Producer({**kafka.settings.options, "transactional.id": topic})
     producer.init_transactions(TIMEOUT_S)

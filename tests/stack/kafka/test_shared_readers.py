@@ -49,7 +49,7 @@ def test_both_get_new_records_with_their_headers_and_one_can_seek(kafka, topic, 
 
 
 def test_a_shared_client_that_silently_stops_fetching_is_replaced(kafka, topic, readers, monkeypatch):
-    monkeypatch.setattr(reader_module, "_FIRST_PATIENCE_NS", 10**9)
+    monkeypatch.setattr(reader_module, "_FIRST_TIMEOUT_NS", 10**9)
     readers[0]._consumer._subscription._feed._consumer.pause([TopicPartition(topic, 0)])
     kafka.fill(topic, [b"3"])
     assert [values(reader, 1) for reader in readers] == [[b"3"]] * 2
@@ -68,6 +68,6 @@ def test_a_repeated_read_gets_what_was_just_written_without_a_client_of_its_own(
     with closing(RepeatedReads(kafka.settings, topic)) as reads:
         assert [record.value for record in reads.read("beginning")] == [b"0", b"1", b"2"]
         monkeypatch.delattr(repeated_reads, "read_to_end")
-        monkeypatch.setattr(repeated_reads, "_PATIENCE_S", 60)
+        monkeypatch.setattr(repeated_reads, "_TIMEOUT_S", 60)
         kafka.fill(topic, [b"3"])
         assert [record.value for record in reads.read(3)] == [b"3"]

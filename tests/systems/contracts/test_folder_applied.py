@@ -54,7 +54,7 @@ def test_a_folder_is_applied_whole_or_not_at_all_and_pruned_within_its_tenants(s
 
     opened, notes = open_site(load_context(str(site.config)), "primary"), Notes()
     owner = {"instance": "c", "resource": "StatefulJob/acme/cluster", "versions": []}
-    notes.say(note_key("kubernetes-owner", "contract/acme/cluster"), owner, time.time_ns())
+    notes.put_note(note_key("kubernetes-owner", "contract/acme/cluster"), owner, time.time_ns())
     write_notes({"primary": opened.kafka}, opened.names, notes)
     (tmp_path / "git" / "other.yaml").unlink()
     site.write("all.yaml", source("shop", "  at: when\n"), contract("load", "  deadline: 1h\n"))

@@ -47,12 +47,12 @@ def test_a_retry_is_the_next_attempt_within_one_budget(serve, stack1, tmp_path: 
         site.feed("dbt", f"tail -n +1 -F '{log}' | grep --line-buffered '^{{'")
 
         hopeless = build()
-        site.ends(hopeless, "VIOLATED", 3, 180)
+        site.wait_for_outcome(hopeless, "VIOLATED", 3, 180)
         site.has_requests(hopeless, "failed", "failed")
         assert retries() == 2
 
         (project / "models" / "refunds.sql").write_text(MODEL)
         repaired = build()
-        site.ends(repaired, "SATISFIED", 2)
+        site.wait_for_outcome(repaired, "SATISFIED", 2)
         site.has_requests(repaired, "done")
         assert retries() == 3

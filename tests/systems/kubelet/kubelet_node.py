@@ -79,7 +79,7 @@ def running_node():
         started.callback(daemons.stop, "node", signal.SIGKILL)
         cluster.services = started.enter_context(closing(ServiceNetwork(cluster, API)))
         _add_volumes(cluster)
-        until(lambda: _is_ready(cluster), lambda: f"the node: {daemons.logs()}", patience_s=180)
+        until(lambda: _is_ready(cluster), lambda: f"the node: {daemons.logs()}", timeout_s=180)
         yield cluster
 
 
@@ -94,14 +94,14 @@ def _add_volumes(cluster):
     """A default StorageClass without a provisioner, and enough local volumes for all claims."""
     default = {"name": "local", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}
     kind = {"metadata": default, "provisioner": "kubernetes.io/no-provisioner"}
-    cluster.ask("POST", "/apis/storage.k8s.io/v1/storageclasses", kind)
+    cluster.request("POST", "/apis/storage.k8s.io/v1/storageclasses", kind)
     here = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [NODE]}]}
     spec = {"storageClassName": "local", "capacity": {"storage": "2Gi"}, "accessModes": ["ReadWriteOnce"]}
     spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": [here]}}
     for number in range(8):
         (path := cluster.folder / f"volume-{number}").mkdir()
         volume = {"metadata": {"name": path.name}, "spec": spec | {"local": {"path": str(path)}}}
-        cluster.ask("POST", "/api/v1/persistentvolumes", volume)
+        cluster.request("POST", "/api/v1/persistentvolumes", volume)
 
 
 def _control_plane(folder):

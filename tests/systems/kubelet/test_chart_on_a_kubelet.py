@@ -86,13 +86,13 @@ class Release:
         pod = job["spec"]["template"]["spec"]
         pod["containers"][0] |= {"image": "busybox:1", "command": ["sh", "-c", script], **(container or {})}
         pod["terminationGracePeriodSeconds"] = 2
-        self.cluster.ask("POST", f"/apis/batch/v1/namespaces/{namespace}/jobs", job)
+        self.cluster.request("POST", f"/apis/batch/v1/namespaces/{namespace}/jobs", job)
 
     def change(self, namespace, name, **spec):
-        self.cluster.ask("PATCH", f"/apis/batch/v1/namespaces/{namespace}/jobs/{name}", {"spec": spec})
+        self.cluster.request("PATCH", f"/apis/batch/v1/namespaces/{namespace}/jobs/{name}", {"spec": spec})
 
     def jobs(self, namespace, query=""):
-        return self.cluster.ask("GET", f"/apis/batch/v1/namespaces/{namespace}/jobs{query}")["items"]
+        return self.cluster.request("GET", f"/apis/batch/v1/namespaces/{namespace}/jobs{query}")["items"]
 
 
 @pytest.fixture(scope="module")
@@ -105,8 +105,8 @@ def node():
 def release(node):
     """The CronJobs are created first, so that the tests' waits for a scheduled time overlap."""
     crons = f"/apis/batch/v1/namespaces/{node.namespace('schedules')}/cronjobs"
-    node.ask("POST", crons, cron_job("never-starts", startingDeadlineSeconds=0))
-    node.ask("POST", crons, cron_job("suspended", suspend=True))
+    node.request("POST", crons, cron_job("never-starts", startingDeadlineSeconds=0))
+    node.request("POST", crons, cron_job("suspended", suspend=True))
     with closing(Daemons(node.folder, node.variables)) as forwards:
         yield Release(node, forwards)
 
@@ -222,14 +222,14 @@ def test_the_manual_leads_to_a_failed_run_in_five_commands(release):
         rows = jobs_of(release, "default").values()
         return [row for row in rows if row["series"] == "default/broken" and row["outcome"] == "VIOLATED"]
 
-    run = until(failed, lambda: f"a failed run: {jobs_of(release, 'default')}", patience_s=180)[0]
+    run = until(failed, lambda: f"a failed run: {jobs_of(release, 'default')}", timeout_s=180)[0]
     assert run["display_name"] in [job["metadata"]["name"] for job in release.jobs("default")]
     assert "container load exited with 3: table orders is missing" in run["message"]
     release.cluster.kubectl("delete", "cronjob", "broken")
 
 
 def test_a_run_that_never_starts_is_missed_unless_its_cron_job_is_suspended(release):
-    missed = until(lambda: events_of(release.cluster, "schedules", "RunMissed"), "the missed run", patience_s=180)
+    missed = until(lambda: events_of(release.cluster, "schedules", "RunMissed"), "the missed run", timeout_s=180)
     assert list(missed) == ["never-starts"]
     release.cluster.kubectl("delete", "cronjobs", "--all", "-n", "schedules")
 
@@ -259,12 +259,12 @@ def test_an_action_reruns_a_failed_job_with_only_the_charts_permissions(acting):
 def test_jobs_with_a_ttl_of_zero_outlast_a_killed_collector_and_a_restart_of_the_api_server(acting, count):
     """Half of the Jobs end while the collector runs, is killed and restarts, and the others while it stays away."""
     cluster, space, names = acting.cluster, acting.namespace(f"ttl-{count}"), [f"j{number}" for number in range(count)]
-    collector, patience_s = "-l app.kubernetes.io/component=kubernetes", 90 + 3 * count
+    collector, timeout_s = "-l app.kubernetes.io/component=kubernetes", 90 + 3 * count
     for number, name in enumerate(names):
         acting.run(space, name, f"exit {number % 2}", ttlSecondsAfterFinished=0, suspend=True)
 
     def wait_for(condition, what):
-        until(lambda: condition(acting.jobs(space)), what, lambda: time.sleep(2), patience_s)
+        until(lambda: condition(acting.jobs(space)), what, lambda: time.sleep(2), timeout_s)
 
     wait_for(lambda jobs: all(job["metadata"].get("finalizers") for job in jobs), "the finalizers")
     for name in names[: count // 2]:
@@ -281,7 +281,7 @@ def test_jobs_with_a_ttl_of_zero_outlast_a_killed_collector_and_a_restart_of_the
     cluster.start_api()
     shell(cluster, "kubectl scale statefulset/finality-kubernetes --replicas 1")
     outcomes = {name: ("SATISFIED", "VIOLATED")[number % 2] for number, name in enumerate(names)}
-    assert len(shows(acting, space, "outcome", outcomes, patience_s)) == count
+    assert len(shows(acting, space, "outcome", outcomes, timeout_s)) == count
     wait_for(lambda jobs: not jobs, "the Jobs to be deleted")
 
 

@@ -25,12 +25,12 @@ def register_webhook(cluster, port):
     hook = {"name": "check.finality.dev", "clientConfig": address, "rules": [rule], "failurePolicy": "Ignore"}
     hook |= {"sideEffects": "None", "admissionReviewVersions": ["v1"]}
     body = {"metadata": {"name": "finality-test"}, "webhooks": [hook]}
-    cluster.ask("POST", "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations", body)
+    cluster.request("POST", "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations", body)
 
 
 def has_status(cluster, namespace, name, reason, plural="statefuljobs", **fields):
     def status():
-        found = cluster.ask("GET", f"/apis/finality.dev/v1alpha1/namespaces/{namespace}/{plural}/{name}")
+        found = cluster.request("GET", f"/apis/finality.dev/v1alpha1/namespaces/{namespace}/{plural}/{name}")
         seen = found.get("status", {})
         return seen if seen.get("observedGeneration") == found["metadata"]["generation"] else {}
 

@@ -82,13 +82,15 @@ def test_a_backup_is_restored_after_an_outage(hook, tmp_path):
         site.send(job("export", 2), "SUCCEEDED", series="export")
         (resolved,) = until(lambda: messages("resolved", "export"), lambda: f"the recovery in {hook.bodies}")
         assert resolved["alert"] == opened["alert"]
-        assert hook.told.count(("resolved", opened["alert"])) == 2, "The receiver drops a message with a known ID."
+        assert hook.notifications.count(("resolved", opened["alert"])) == 2, (
+            "The receiver drops a message with a known ID."
+        )
         assert not messages("opened", "export")
 
         def missed_slots():
             return [row for data in messages("opened", "minutely") for row in data["jobs"]]
 
-        first = until(missed_slots, lambda: f"a slot after the restore in {hook.bodies}", patience_s=240)[0]
+        first = until(missed_slots, lambda: f"a slot after the restore in {hook.bodies}", timeout_s=240)[0]
         slot = datetime.fromisoformat(first["job"].rpartition("@")[2]).timestamp()
         assert slot > restored_at
         assert "NOT_JUDGED" in {data["cause"] for data in messages("opened", "minutely")}

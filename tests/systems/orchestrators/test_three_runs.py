@@ -72,14 +72,14 @@ class Company:
 
         self.run(command)
         self.run(command, is_broken=True)
-        until(lambda: self.webhook.told, state)
+        until(lambda: self.webhook.notifications, state)
         opening = self.webhook.bodies[0]["data"]
         assert opening["root"]["series"] == f"{name}.clean", opening
         assert "the ledger does not balance" in opening["root"]["error"]
         self.run(command)
-        until(lambda: any(kind == "resolved" for kind, _ in self.webhook.told), state)
+        until(lambda: any(kind == "resolved" for kind, _ in self.webhook.notifications), state)
         until(lambda: not json.loads(self.site.finality.command("alerts", "list", "--json"))["alerts"], state)
-        assert [row for row in self.webhook.told if row[0] != "reminder"] == [
+        assert [row for row in self.webhook.notifications if row[0] != "reminder"] == [
             ("opened", opening["alert"]),
             ("resolved", opening["alert"]),
         ]

@@ -44,7 +44,7 @@ def client(placed, number, stop):
         time.sleep(chance.uniform(0.05, 0.8))
         is_abandoned = chance.random() < 0.1
         spans.append((began, min(sent + LEASE_S, time.time() + LEASE_S * is_abandoned), answer.json()["node"], cpu))
-        while not is_abandoned and not stop.is_set() and not placed.ask("DELETE", f"claims/{ident}").is_success:
+        while not is_abandoned and not stop.is_set() and not placed.request("DELETE", f"claims/{ident}").is_success:
             time.sleep(0.3)
     raise AssertionError
 
@@ -68,7 +68,7 @@ def test_32_clients_and_killed_placers_overcommit_nothing_and_leak_nothing(place
     assert statuses.keys() == {200, 409, 503}, "the clients met a full cluster and a dead placer"
     check_clients(spans, LIMITS, ZONE_OF)
     until(lambda: not placed.claims(), "the abandoned claims to expire")
-    placed.ask("DELETE", "claims/none").raise_for_status()  # Everything before this request is now in the topic.
+    placed.request("DELETE", "claims/none").raise_for_status()  # Everything before this request is now in the topic.
     values = [record.value for record in read_to_end(placed.kafka(), placed.names.placement, 0)]
     left, seen = check_topic(values, LIMITS, ZONE_OF)
     print(seen, statuses)

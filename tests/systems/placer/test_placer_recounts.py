@@ -32,7 +32,7 @@ def test_the_second_site_recounts_and_lets_running_claims_stay(placed, cluster):
     assert placed.claim("invented", 3, running_on="recounted").status_code == 409
     until(lambda: renew().is_success and placed.claim("large", 3, **only).status_code == 409, "the wait to end")
     assert placed.claim("new", 2, **only).is_success, "10 cores hold the Pod, the old claim and two more"
-    placed.ask("DELETE", "claims/new").raise_for_status()
+    placed.request("DELETE", "claims/new").raise_for_status()
 
     cluster.kill_api()
     try:
@@ -42,4 +42,4 @@ def test_the_second_site_recounts_and_lets_running_claims_stay(placed, cluster):
         cluster.start_api()
     cluster.end_pod(pod, 0)
     until(lambda: placed.claim("after", 7, **only).is_success, "the ended Pod to free its cores")
-    cluster.ask("DELETE", "/api/v1/nodes/recounted")
+    cluster.request("DELETE", "/api/v1/nodes/recounted")

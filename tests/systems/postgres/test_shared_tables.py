@@ -20,7 +20,7 @@ from finality.index.postgres.indexer import LeaseLost, Leases
 from finality.index.postgres.schema import prepare_schema
 from finality.index.postgres.shared_index import SharedIndex
 from finality.index.read_index import IndexReader
-from finality.index.runs import decode_run
+from finality.index.run_merging import decode_run
 from finality.index.search_text import searchable
 from finality.index.write_index import IndexWriter
 from support.api.written_runs import change_of_entry, run_entry

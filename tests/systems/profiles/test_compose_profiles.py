@@ -74,7 +74,7 @@ def outside(project):
 
 @pytest.fixture(scope="module")
 def site(project, outside):
-    made = project.ask("api", "token", "add", "--name", "test", "--role", "admin", "--tenant", "*", "--json")
+    made = project.finality("api", "token", "add", "--name", "test", "--role", "admin", "--tenant", "*", "--json")
     assert made.code == 0, made
     project.add("api")
     return DeployedSite("http://127.0.0.1:8080", made.document["token"], project.logs)
@@ -100,7 +100,9 @@ def test_a_job_gets_its_outcome_at_both_sites(project, tmp_path):
 def test_the_profile_api_lists_jobs_and_sends_alerts(site, outside):
     site.job("run/first", outcome="SATISFIED")
     site.alerts_on_a_failure(outside)
-    assert "/api/v1/jobs" in site.ask("GET", "/api/v1/openapi.json")["paths"], "it needs no package that was trimmed"
+    assert "/api/v1/jobs" in site.request("GET", "/api/v1/openapi.json")["paths"], (
+        "it needs no package that was trimmed"
+    )
 
 
 @shows_working("executor")
@@ -139,7 +141,7 @@ def test_the_profile_placement_grants_a_claim(project, site):
     project.add("placement")
     placer = DeployedSite("http://127.0.0.1:8082", site.token, site.logs)
     claim = {"id": "train", "tenant": "default", "cpu": 2, "memory": "4Gi"}
-    assert placer.wait(lambda: placer.ask("POST", "claims", claim), "the claim")["node"] in ("n1", "n2")
+    assert placer.wait(lambda: placer.request("POST", "claims", claim), "the claim")["node"] in ("n1", "n2")
 
 
 @shows_working("postgres", "indexer")

@@ -77,7 +77,9 @@ def failed_over(serve, stack, config, primary):
         dr = serve(config, site="dr")
         dr.token = made.document["token"]
         dr.logs("running", service="standby")  # A failover is refused until the new site has a voter.
-        finality(config.with_name("takeover.log"), config, "site", "takeover", "--forced", "--accept-fork").ends(0)
+        finality(
+            config.with_name("takeover.log"), config, "site", "takeover", "--forced", "--accept-fork"
+        ).assert_exits(0)
         yield dr
     finally:
         broker.start(deadline_s=120)
@@ -128,7 +130,7 @@ def test_each_job_counts_once_despite_kills_new_versions_and_a_forced_failover(r
         send("avro")
         until(lambda: len(all_jobs(primary)) == sent, lambda: f"{sent} jobs at the primary; {ingest}")
         ingest.signal(signal.SIGTERM)
-        ingest.ends(0)
+        ingest.assert_exits(0)
     finally:
         ingest.kill()
     with failed_over(serve, stack1, config, primary) as dr:

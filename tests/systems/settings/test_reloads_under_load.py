@@ -88,7 +88,7 @@ def test_bad_reloads_keep_the_last_good_settings_and_lose_no_event_or_alert(site
 
     broken = QUICK + receiver + plugin("troubled-source", "source", call="raise")
     assert "plugin troubled-source: RuntimeError" in bad(broken, "rolled_back")
-    until(lambda: len(pager.open) == 5, lambda: f"five alerts: {pager.told}")
+    until(lambda: len(pager.open) == 5, lambda: f"five alerts: {pager.notifications}")
 
     site.files["oncall.key"], sent = "wrong-receiver-key", []
 
@@ -99,7 +99,7 @@ def test_bad_reloads_keep_the_last_good_settings_and_lose_no_event_or_alert(site
     slow = good.replace("2s", "60s")
     assert "receiver oncall does not accept alerts" in bad(slow, "rolled_back", one_alert_with_the_new_key)
     assert served.events("alert_refused")
-    until(lambda: len(pager.open) == 7, lambda: f"seven alerts: {pager.told}, {served.process}")
+    until(lambda: len(pager.open) == 7, lambda: f"seven alerts: {pager.notifications}, {served.process}")
 
     status = until(lambda: "receiver" in str((found := site.status())["problems"]) and found, "the failed reload")
     assert faults_of("site-status", {"sites": [status]}) == []
@@ -109,9 +109,9 @@ def test_bad_reloads_keep_the_last_good_settings_and_lose_no_event_or_alert(site
     assert [value for _, value in served.metric("finality_settings_reload_failed")] == [0]
 
     site.lost_nothing()
-    assert [kind for kind, _ in pager.told] == ["opened"] * 7
+    assert [kind for kind, _ in pager.notifications] == ["opened"] * 7
     assert rebuilt(served, "reconciler") == 1
-    check_the_trail(site, served.process.said + str(status))
+    check_the_trail(site, served.process.output + str(status))
 
 
 def check_the_trail(site, shown):
@@ -189,7 +189,7 @@ def test_good_reloads_rotate_credentials_and_turn_plugins_on_and_off(site):
 
     site.lost_nothing(dead_letters=1)
     served.process.signal(signal.SIGTERM)
-    served.process.ends(0)
+    served.process.assert_exits(0)
     assert site.status()["processes"] == []
 
 

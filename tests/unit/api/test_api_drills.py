@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from support.api.api_case import ApiCase
 
 
@@ -15,7 +15,7 @@ def test_a_report_is_shown_to_who_sees_all_tenants(tmp_path: Path) -> None:
     (tmp_path / "report.html").write_text("another file")
     figures = {"at": 1000, "scenario": "s", "verdict": "met", "certified_ms": 5, "missed": 0, "worse": []}
     case = ApiCase(tmp_path, (), drills=lambda: [{"report": str(folder), **figures}])
-    case.visitors["acme"] = Visitor("a", "admin", frozenset({"acme"}))
+    case.principals["acme"] = Principal("a", "admin", frozenset({"acme"}))
     with case.client() as client:
         (drill,) = client.get("/api/v1/drills").json()
         page = client.get(drill["report"])

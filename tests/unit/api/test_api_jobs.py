@@ -11,7 +11,7 @@ import msgspec
 import pytest
 from litestar.testing import TestClient
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.core.hashing import chain_next, entry_hash
 from finality.core.job_key import job_key
 from finality.core.log.read_entries import LogView
@@ -35,7 +35,7 @@ def ended(key: str, phase: str = "SUCCEEDED") -> EncodedEvent:
 @pytest.fixture(scope="module")
 def case(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApiCase]:
     made = ApiCase(tmp_path_factory.mktemp("api"), [*model_events(), *map(ended, KEYS + DOTS)], 1)
-    made.visitors["umbra"] = Visitor("u", "reader", frozenset({"umbra"}))
+    made.principals["umbra"] = Principal("u", "reader", frozenset({"umbra"}))
     made.read()
     yield made
     made.close()

@@ -14,7 +14,7 @@ import msgspec
 import pytest
 from litestar.testing import TestClient
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.core.contracts.contract import Contract, Fault
 from finality.core.errors import Retry
 from finality.core.job_key import job_key
@@ -76,7 +76,7 @@ def case(tmp_path_factory: pytest.TempPathFactory, applied: list[Applied]) -> It
     given = {
         "contracts": lambda: applied,
         "apply": apply,
-        "sites": lambda patience_s: [SITE],
+        "sites": lambda timeout_s: [SITE],
         "letters": lambda: LETTERS,
         "takeovers": lambda: TAKEOVERS,
         "drills": lambda: [
@@ -92,9 +92,9 @@ def case(tmp_path_factory: pytest.TempPathFactory, applied: list[Applied]) -> It
         ],
     }
     made = ApiCase(tmp_path_factory.mktemp("api"), [*model_events(), EncodedEvent(FORMULA.encode(), event)], 1, **given)
-    made.visitors |= {
-        "reader": Visitor("r", "reader", None),
-        "umbra": Visitor("u", "operator", frozenset({"umbra"})),
+    made.principals |= {
+        "reader": Principal("r", "reader", None),
+        "umbra": Principal("u", "operator", frozenset({"umbra"})),
     }
     made.read()
     yield made
@@ -212,7 +212,7 @@ def test_a_body_that_is_too_large_is_refused(client: TestClient[Any]) -> None:
 
 
 def test_jobs_are_known_while_the_sites_are_not(tmp_path: Any) -> None:
-    def away(patience_s: float) -> list[Any]:
+    def away(timeout_s: float) -> list[Any]:
         raise Retry("nobody answers")
 
     case = ApiCase(tmp_path, model_events(), sites=away)
@@ -220,7 +220,7 @@ def test_jobs_are_known_while_the_sites_are_not(tmp_path: Any) -> None:
     with case.client() as client:
         assert client.get("/api/v1/summary").json()["broken"]
         refused = client.get("/api/v1/sites")
-        case.visitors["umbra"] = Visitor("u", "reader", frozenset({"umbra"}))
+        case.principals["umbra"] = Principal("u", "reader", frozenset({"umbra"}))
         assert "nobody answers" not in client.get("/api/v1/sites", headers={"x-who": "umbra"}).text
     assert refused.status_code == 503
     assert refused.json()["detail"] == "nobody answers"

@@ -12,7 +12,7 @@ import pytest
 from litestar.testing import TestClient
 
 from finality.api.backend.notes import NoteStore
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.core.job_key import job_key
 from finality.core.notes import Notes, note_key
 from finality.features.scaling.decisions import DECISION, FLEET, Decision, FleetState, Rule
@@ -47,12 +47,12 @@ def client(tmp_path_factory: pytest.TempPathFactory) -> Iterator[TestClient[Any]
     noted = NoteStore()
     now = time.time_ns()
     for name, at in (("primary/etl", 5), ("primary/all", 7)):
-        notes.say(note_key(FLEET, name), msgspec.to_builtins(FleetState(3, "STEADY", at)), now)
-        notes.say(note_key(DECISION, f"{name}/{at}"), msgspec.to_builtins(DECIDED), now)
+        notes.put_note(note_key(FLEET, name), msgspec.to_builtins(FleetState(3, "STEADY", at)), now)
+        notes.put_note(note_key(DECISION, f"{name}/{at}"), msgspec.to_builtins(DECIDED), now)
     noted.take(notes, now)
     fleets = {"etl": FleetOptions(tenants=("acme",)), "all": FleetOptions()}
     case = ApiCase(tmp_path_factory.mktemp("api"), EVENTS, contract=CONTRACT, noted=noted, fleets=fleets)
-    case.visitors |= {name: Visitor(name, "reader", frozenset({name})) for name in ("acme", "umbra")}
+    case.principals |= {name: Principal(name, "reader", frozenset({name})) for name in ("acme", "umbra")}
     case.read()
     with case.client() as client:
         yield client

@@ -14,7 +14,7 @@ import pytest
 from litestar.testing import TestClient
 from typer.testing import CliRunner
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.documents import Job
 from finality.api.http.job_responses import job_of
 from finality.api.http.serve import Server
@@ -62,7 +62,7 @@ def case(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApiCase]:
     assert contract is not None
     with closing(ApiCase(tmp_path_factory.mktemp("series"), (), contracts=lambda: [Applied(contract, 1)])) as made:
         index_runs(made.path, RUNS)
-        made.visitors = {"": Visitor("a", "reader", frozenset({"acme"})), "all": Visitor("b", "reader", None)}
+        made.principals = {"": Principal("a", "reader", frozenset({"acme"})), "all": Principal("b", "reader", None)}
         yield made
 
 

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from finality.api.caller_identity import EVERYBODY, Visitor
+from finality.api.caller_identity import EVERYBODY, Principal
 from finality.api.http.change_stream import Changes, stream_of
 from finality.api.http.stream_catch_up import MissedJobs
 from support.api.api_case import ApiCase, model_events
@@ -29,8 +29,8 @@ class Nothing:
 class Reader:
     """One stream, read part by part."""
 
-    def __init__(self, case: ApiCase, last_id: str = "", visitor: Visitor = EVERYBODY) -> None:
-        self.body = stream_of(case.changes, visitor, last_id, MissedJobs(case.jobs))
+    def __init__(self, case: ApiCase, last_id: str = "", principal: Principal = EVERYBODY) -> None:
+        self.body = stream_of(case.changes, principal, last_id, MissedJobs(case.jobs))
         self.jobs: list[dict[str, Any]] = []
         self.id = ""
 
@@ -96,8 +96,8 @@ def test_a_stream_has_the_jobs_of_its_tenants_only(tmp_path: Path) -> None:
 
     async def read() -> None:
         case.changes.attach()
-        stranger = Reader(case, "ab@1:0", Visitor("u", "reader", frozenset({"umbra"})))
-        own = Reader(case, "ab@1:0", Visitor("a", "reader", frozenset({"acme"})))
+        stranger = Reader(case, "ab@1:0", Principal("u", "reader", frozenset({"umbra"})))
+        own = Reader(case, "ab@1:0", Principal("a", "reader", frozenset({"acme"})))
         case.read()
         await own.until(max(latest(case).values()))
         await stranger.part()

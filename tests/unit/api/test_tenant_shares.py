@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.http.change_stream import news_of
 from finality.api.http.tenant_concurrency_limit import SharedSlots
 from finality.api.routes import exports
@@ -25,7 +25,7 @@ from finality.index.job_query import JobQuery
 from support.api.api_case import ApiCase, model_events
 from unit.features.topics.test_source_versions import CONTEXT, version
 
-RED, BLUE = (Visitor(name, "operator", frozenset({name})) for name in ("red", "blue"))
+RED, BLUE = (Principal(name, "operator", frozenset({name})) for name in ("red", "blue"))
 
 
 def test_one_tenant_has_the_whole_limit_and_all_have_at_most_twice_that():
@@ -49,7 +49,7 @@ def test_streams(tmp_path):
         assert case.changes.slots.has_room(RED.tenants)
 
     with closing(ApiCase(tmp_path, ())) as case:
-        case.visitors |= {"r": RED, "b": BLUE}
+        case.principals |= {"r": RED, "b": BLUE}
         asyncio.run(compete(case))
 
 
@@ -72,7 +72,7 @@ def test_slow_requests(tmp_path, monkeypatch, route):
     with closing(ApiCase(tmp_path, model_events(), verify=work)) as case, ThreadPoolExecutor() as pool:
         case.read()
         key = case.jobs.page(JobQuery(), 1)[0][0].said.job
-        case.visitors["team"] = RED._replace(tenants=frozenset({key.partition("/")[0]}))
+        case.principals["team"] = RED._replace(tenants=frozenset({key.partition("/")[0]}))
         monkeypatch.setattr(case.jobs, "every", work)
         call = ("GET", "/api/v1/jobs.csv") if route == "export" else ("POST", f"/api/v1/jobs/{key}/verify")
         with case.client() as client:

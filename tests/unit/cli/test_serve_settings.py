@@ -204,7 +204,7 @@ def test_a_receiver_passes_its_test_only_once_the_server_has_it(site, tmp_path):
         loaded.append(site.settings.load())
         done = finality("alerts", "test", "chat", folder=tmp_path)
         assert done.code == 0, done
-        assert [word for word, _ in slack.told] == ["opened", "resolved"], done
+        assert [word for word, _ in slack.notifications] == ["opened", "resolved"], done
         assert "which uses the settings in finality.toml" in done.err
         write(f'[alerts.receivers.chat]\nkind = "slack"\nurl = "{slack.url}"\nkey = "xoxb-1"\nallow.acme = ["#jobs"]\n')
         loaded.append(site.settings.load())
@@ -226,4 +226,4 @@ def test_a_receiver_can_be_tested_without_a_token_for_a_server_that_requires_one
         site.settings.record_url(f"http://{server.address}")
         done = finality("alerts", "test", "chat", folder=tmp_path)
         assert done.code == 0, done
-        assert [word for word, _ in slack.told] == ["opened", "resolved"], done
+        assert [word for word, _ in slack.notifications] == ["opened", "resolved"], done

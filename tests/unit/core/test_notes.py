@@ -22,7 +22,7 @@ class Pet(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 def said(*words: dict[str, int] | None, at: int = 1, ends: int = 0) -> Notes:
     notes = Notes()
     for word in words:
-        notes.say(KEY, word, at, ends)
+        notes.put_note(KEY, word, at, ends)
     return notes
 
 
@@ -34,8 +34,8 @@ def copy(notes: Notes, source: str, target: Notes, place: str, now: int = 2) -> 
 
 def test_the_latest_word_counts_though_the_clock_went_back() -> None:
     notes = Notes()
-    notes.say(KEY, {"legs": 4}, 100)
-    notes.say(KEY, {"legs": 3}, 50)
+    notes.put_note(KEY, {"legs": 4}, 100)
+    notes.put_note(KEY, {"legs": 3}, 50)
     assert notes.all("pet", Pet, 200) == {"rex": Pet(3)}
 
 
@@ -62,9 +62,9 @@ def test_what_has_ended_says_nothing_and_gives_way_to_an_empty_record() -> None:
 
 def test_kinds_versions_and_forms_that_are_not_ours_are_left_alone() -> None:
     notes = Notes()
-    notes.say(note_key("pet", "new"), {"legs": 4}, 1, version=2)
-    notes.say(note_key("pet", "odd"), {"legs": 4, "wings": 2}, 1)
-    notes.say(note_key("plant", "fern"), {"leaves": 9}, 1)
+    notes.put_note(note_key("pet", "new"), {"legs": 4}, 1, version=2)
+    notes.put_note(note_key("pet", "odd"), {"legs": 4, "wings": 2}, 1)
+    notes.put_note(note_key("plant", "fern"), {"leaves": 9}, 1)
     notes.read("a", note_key("pet", "text"), b"no note")
     assert notes.all("pet", Pet, 2) == {}
     assert notes.lacking("a", 2).keys() == {b"pet/new", b"pet/odd", b"plant/fern"}, "others know what they mean"
@@ -83,7 +83,7 @@ def test_two_sites_end_with_the_same_notes(words: list[tuple[str, str, int | Non
     sites = {"a": Notes(), "b": Notes()}
     log: dict[str, list[tuple[bytes, bytes | None]]] = {"a": [], "b": []}
     for site, ident, legs, at in words:
-        sites[site].say(note_key("pet", ident), None if legs is None else {"legs": legs}, at)
+        sites[site].put_note(note_key("pet", ident), None if legs is None else {"legs": legs}, at)
         for key, value in sites[site].lacking(site, 6).items():
             log[site].append((key, value))
             sites[site].read(site, key, value)

@@ -8,6 +8,7 @@ import pytest
 from finality.core.event import ORDER_LABEL
 from finality.index import follow_log
 from finality.index.read_index import IndexReader
+from finality.index.run_merging import inherit
 from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter
 from support.api.written_runs import change_of_entry, index_runs, run_entry
@@ -33,7 +34,7 @@ def backwards(writer, changes):
 
 def in_one_batch(writer, changes):
     for change in reversed(changes[:-1]):
-        changes[-1].run.inherit(change.run)
+        inherit(changes[-1].run, change.run)
     writer.write(changes[-1:], {})
 
 

@@ -72,7 +72,7 @@ def test_a_file_of_form_4_gets_its_counts(tmp_path):
         check_counts(jobs, random.Random(3))
 
 
-@pytest.mark.parametrize("limit", ["_MOST_KINDS", "_COMMON"])
+@pytest.mark.parametrize("limit", ["_MAX_KINDS", "_COMMON"])
 def test_every_way_to_a_page_gives_the_same_jobs(tmp_path, monkeypatch, limit):
     write_history(tmp_path / "i", 4, 50)
     queries = [JobQuery(frozenset({"acme"})), JobQuery(unmet=True), JobQuery(text="run/1", labels=("env=prod",))]

@@ -14,7 +14,7 @@ from finality.index import find_jobs
 from finality.index.job_query import JobQuery, text_of
 from finality.index.past_entries import set_fact
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.search_text import SHARED_TEXTS
 from finality.index.tables import open_tables
 from finality.index.write_index import Change, IndexWriter
@@ -27,7 +27,7 @@ def said(name: str, number: int) -> Change:
     """A word on a job."""
     job = f"acme/dbt/prod/job/{name}"
     entry = msgspec.json.encode({"kind": "outcome", "job": job, "outcome": "SATISFIED", "end": str(number)})
-    return Change(number % 3, number, number, msgspec.json.decode(entry, type=Run), entry, None)
+    return Change(number % 3, number, number, msgspec.json.decode(entry, type=StoredRun), entry, None)
 
 
 @pytest.fixture
@@ -85,7 +85,7 @@ def test_pages_of_a_time_and_a_text_have_each_job_once(reader: IndexReader, text
 def test_a_text_finds_no_job_of_another_tenant(tmp_path: Path, reader: IndexReader) -> None:
     entry = msgspec.json.encode({"kind": "outcome", "job": "umbra/dbt/prod/job/own", "outcome": "SATISFIED"})
     writer = IndexWriter(open_tables(tmp_path / "i", "h"))
-    writer.write([Change(0, 500, 1, msgspec.json.decode(entry, type=Run), entry, None)], {})
+    writer.write([Change(0, 500, 1, msgspec.json.decode(entry, type=StoredRun), entry, None)], {})
     writer.close()
     assert [row.entry for row in reader.page(JobQuery(frozenset({"umbra"}), text="prod"), 50)[0]] == [entry]
 

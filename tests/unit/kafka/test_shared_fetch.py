@@ -246,7 +246,7 @@ def test_repeated_reads_use_the_shared_client_while_they_follow_each_other(topic
 
 
 def test_a_repeated_read_reaches_the_end_although_the_shared_client_is_stuck(topic, repeated, monkeypatch):
-    monkeypatch.setattr(repeated_reads, "_PATIENCE_S", 0.01)
+    monkeypatch.setattr(repeated_reads, "_TIMEOUT_S", 0.01)
     topic.open[0].consume = lambda *_: []
     topic.append(2)
     assert repeated.read(2) == [2, 3]

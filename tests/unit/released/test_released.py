@@ -5,12 +5,18 @@ from __future__ import annotations
 import json
 from functools import cache
 from importlib import import_module
+from inspect import signature as signature_of
+from operator import attrgetter
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from finality.api.caller_identity import EVERYBODY, authenticate
 from finality.old_names import MODULES, NAMES
+from finality.old_names.members import MEMBERS, PARAMETERS
+from finality.runtime.run_loop import CombinedLoop
 from support.visible import PARTS, breaking_changes, broken_calls, parameters_of, signature
 
 RECORDS = {path.stem: json.loads(path.read_text("utf-8")) for path in sorted(Path(__file__).parent.glob("*.json"))}
@@ -100,6 +106,34 @@ def test_an_old_name_is_the_new_thing() -> None:
         for old, place in names.items():
             home, _, new = place.rpartition(":")
             assert getattr(import_module(module), old) is getattr(import_module(home or module), new)
+
+
+def test_every_old_member_and_parameter_has_its_successor() -> None:
+    for module, classes in MEMBERS.items():
+        for name, renamed in classes.items():
+            owner = getattr(import_module(module), name)
+            assert [old for old in renamed if not isinstance(getattr(owner, old), property)] == []
+            assert [new for new in renamed.values() if ":" not in new and not hasattr(owner, new)] == []
+    for module, functions in PARAMETERS.items():
+        for path in (path for path in functions if not path.endswith("._replace")):
+            parameters = signature_of(attrgetter(path)(import_module(module))).parameters
+            assert set(functions[path].values()) <= set(parameters), path
+
+
+def test_old_keywords_and_attributes_reach_the_new_fields() -> None:
+    policy = import_module("finality.alerting.receivers.kind").Rhythm(gap=5, calm=6)._replace(keep=7)
+    assert policy[:4] == (5, 6, 0, 7)
+    assert policy.gap == 5
+
+
+def test_a_notification_still_has_its_title() -> None:
+    news = import_module("finality.alerting.news").News("id", 1, True, "acme", "load", "VIOLATED", 1, (), 0, 0, "")
+    assert "load" in news.title
+
+
+def test_implementations_with_the_old_method_names_are_still_called() -> None:
+    assert CombinedLoop(SimpleNamespace(figures=lambda: ["sample"])).figures() == ["sample"]
+    assert authenticate(SimpleNamespace(visitor=lambda headers, cookies: EVERYBODY), {}, {}) is EVERYBODY
 
 
 @pytest.mark.parametrize(

@@ -68,7 +68,7 @@ def test_another_cause_is_news_but_not_without_end(said: Said) -> None:
 
 def test_what_is_not_noted_any_more_is_over(said: Said) -> None:
     for _ in range(3):
-        said.log.begins("waiting", "waiting: silence", calm_s=15)
+        said.log.begins("waiting", "waiting: silence", quiet_period_s=15)
         said.pass_time(14)
     assert said.states() == ["began"]
     said.pass_time(2)

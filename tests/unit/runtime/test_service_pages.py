@@ -11,7 +11,7 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from finality.core.errors import UsageError
-from finality.core.metrics import Figure, Spread
+from finality.core.metrics import MetricSample, Spread
 from finality.runtime.telemetry.collect import ServiceMetrics, registry_of
 from finality.runtime.telemetry.health import HANGS_S, Pulse
 from finality.runtime.telemetry.http_endpoints import Address, address_of, serve_pages
@@ -20,15 +20,15 @@ from finality.runtime.telemetry.http_endpoints import Address, address_of, serve
 class Service:
     """A loop that says whatever it is told to; the first reading of its numbers meets a change."""
 
-    def __init__(self, figures: list[Figure]) -> None:
-        self._figures = figures
+    def __init__(self, samples: list[MetricSample]) -> None:
+        self._samples = samples
         self._reads = 0
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         self._reads += 1
         if self._reads == 1:
             raise RuntimeError("dictionary changed size during iteration")
-        return self._figures
+        return self._samples
 
 
 @pytest.fixture
@@ -74,10 +74,10 @@ def test_numbers_are_read_as_prometheus_reads_them(served):
     metrics.watch(
         Service(
             [
-                Figure("finality_source_records_total", 7),
-                Figure("finality_jobs_open", 3, ("0",)),
-                Figure("finality_jobs_open", 4, ("1",)),
-                Figure("finality_quorum_seconds", spread),
+                MetricSample("finality_source_records_total", 7),
+                MetricSample("finality_jobs_open", 3, ("0",)),
+                MetricSample("finality_jobs_open", 4, ("1",)),
+                MetricSample("finality_quorum_seconds", spread),
             ]
         )
     )

@@ -18,7 +18,7 @@ LINK = re.compile(r"\[[^\]]*\]\(([^)\s]+)\)")
 NAMED = re.compile(r"`([a-z_]+(?:/[\w.*-]+)+/?)`")
 DOCUMENTS = [path for path in files() if path.suffix == ".md" and "LICENSES" not in path.parts]
 REFERENCE = ROOT / "docs" / "reference"  # Readers search these pages, so they may have any length.
-MOST_LINES = 300  # of a document; what is longer is split
+MAX_LINES = 300  # of a document; what is longer is split
 
 
 def ids_of(text: str) -> set[str]:
@@ -97,7 +97,7 @@ def test_documents_that_code_names_exist() -> None:
 
 @pytest.mark.parametrize("path", [path for path in DOCUMENTS if not path.is_relative_to(REFERENCE)], ids=name_of)
 def test_a_document_has_at_most_300_lines(path: Path) -> None:
-    assert len((text_of(path) or "").splitlines()) <= MOST_LINES
+    assert len((text_of(path) or "").splitlines()) <= MAX_LINES
 
 
 def test_the_runbook_of_released_alert_rules_keeps_its_url() -> None:

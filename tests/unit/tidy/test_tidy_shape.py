@@ -9,14 +9,14 @@ from pathlib import Path
 
 from support.tree import PACKAGE, ROOT, files, name_of, nodes_of, python_files, statements, tree_of
 
-MOST_PACKAGES = 25
+MAX_PACKAGES = 25
 EMPTY_NAMES = {"utils", "util", "common", "helpers", "helper", "manager", "managers", "misc", "base_classes"}
 TOP_LEVEL = {"pyproject.toml", "README.md", "LICENSE", "Makefile", "compose.yaml"}
 TOP_FOLDERS = {"services", "schemas", "deploy", "tests", "docs"}
 
 
 def test_there_are_few_top_level_packages() -> None:
-    assert len(list(PACKAGE.glob("*/__init__.py"))) <= MOST_PACKAGES
+    assert len(list(PACKAGE.glob("*/__init__.py"))) <= MAX_PACKAGES
 
 
 def test_each_feature_says_where_to_start_reading() -> None:

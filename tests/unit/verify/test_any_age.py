@@ -19,7 +19,7 @@ from finality.core.quorum.snapshot import Snapshot, Unreadable, snapshot_of
 from finality.core.records import COPY, KIND, SEED, Record
 from finality.kafka.snapshots_topic import snapshots_in
 from finality.verify import FarLog, compare_logs
-from finality.verify.history import Run, Stored, verify_history
+from finality.verify.history import LogRange, Stored, verify_history
 from finality.verify.refold.hashing import digest_of
 from support.command import faults_of
 
@@ -151,7 +151,7 @@ def test_input_that_arrives_after_its_block_is_waited_for(history: AgedHistory) 
     arrived = history.input[:100]
 
     def verdict(wait: Callable[[int], bool]) -> dict[str, Any]:
-        inputs = Run(0, lambda offset: arrived[offset:], wait=wait)
+        inputs = LogRange(0, lambda offset: arrived[offset:], wait=wait)
         return verify_history(history.genesis, 0, HOME, Stored([run_of(history.log, 0)], [inputs]))
 
     assert verdict(lambda offset: False)["difference"]["class"] == "INPUT"

@@ -16,12 +16,12 @@ from msgspec.structs import replace
 from finality.core.quorum.replica import Replica
 from finality.core.records import EVENT, GENESIS, KIND, SOURCE, Coordinate, Record, SourceMark
 from finality.core.records import encode_source as encode
-from finality.verify import Finding, check_log, check_outcomes, check_sent, compare_sequences, said_of_jobs
+from finality.verify import CheckFailure, check_log, check_outcomes, check_sent, compare_sequences, said_of_jobs
 from support.cases.workload import Workload, borg_rows
 from support.histories.made_history import GENESIS_VALUE, HOME, TOPIC, History
 
 
-def names_of(findings: list[Finding]) -> set[str]:
+def names_of(findings: list[CheckFailure]) -> set[str]:
     return {finding.name for finding in findings}
 
 

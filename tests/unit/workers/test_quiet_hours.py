@@ -141,5 +141,5 @@ def test_a_record_is_read_as_it_comes(quiet):
     reader.records = [Record(2, 1, None, b'{"at":"7"}', (), due)]
     run(loop, clock, 2)
     assert reader.read == [due * 1_000_000]
-    figures = {figure.name: figure.value for figure in loop.figures()}
-    assert sum(figures["finality_fold_seconds"].counts) == 1
+    values = {sample.name: sample.value for sample in loop.metrics()}
+    assert sum(values["finality_fold_seconds"].counts) == 1

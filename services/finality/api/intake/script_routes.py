@@ -22,7 +22,7 @@ from litestar.exceptions import ClientException, NotFoundException, PermissionDe
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import FromQuery
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.http.error_responses import may_answer
 from finality.api.http.options_method import with_options
 from finality.api.http.ping_arrival_time import arrival_of
@@ -274,7 +274,7 @@ def _is_from_a_page(headers: Mapping[str, str]) -> bool:
     return headers.get("sec-fetch-site", "none") != "none" or any(name in headers for name in marks)
 
 
-def _tenant_of(sender: Visitor, named: str) -> str:
+def _tenant_of(sender: Principal, named: str) -> str:
     if fault := tenant_fault(named):
         raise ClientException(fault)
     if named and not sender.sees(named):

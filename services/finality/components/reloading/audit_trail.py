@@ -21,7 +21,7 @@ from finality.site.audit.stored_changes import record_change
 __all__ = ["Trail", "difference"]
 
 _SETTLE_S = 5.0
-_MOST = 100  # entries that wait for Kafka
+_MAX_PENDING = 100  # entries that wait for Kafka
 _LARGEST = 200_000
 
 
@@ -56,7 +56,7 @@ class Trail:
         self._notes = notes
         self._name = f"{site}/{role}"
         self._by = f"{role}@{socket.gethostname()}"
-        self._waiting: deque[Callable[[Notes], None]] = deque(maxlen=_MOST)
+        self._waiting: deque[Callable[[Notes], None]] = deque(maxlen=_MAX_PENDING)
 
     def started(self, settings: Flat) -> None:
         """Queue an audit entry for the case that the settings at startup differ from those that this service

@@ -13,7 +13,7 @@ import msgspec
 from finality.components.reloading.reloader import Reloader, Revision, needed_plugins
 from finality.core.alerts import Failure
 from finality.core.errors import FinalityError
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.names import Names
 from finality.host.shared_resources import Shared
 from finality.kafka.client.appender import KafkaAppender
@@ -95,14 +95,14 @@ class Reports:
             index=self._shared.index_path.encode(errors="replace").decode(),
         )
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The metrics of the settings, the reloads, the failures and the plugins."""
         good, _, sections = self._fingerprints()
         return [
-            *(Figure("finality_settings_info", 1, labels) for labels in sections.items()),
-            *self._reloader.figures(),
-            *FAILURES.figures(),
-            *(figure for plugin in needed_plugins(good).values() for figure in plugin.figures()),
+            *(MetricSample("finality_settings_info", 1, labels) for labels in sections.items()),
+            *self._reloader.metrics(),
+            *FAILURES.metrics(),
+            *(sample for plugin in needed_plugins(good).values() for sample in plugin.metrics()),
         ]
 
     def _without_secrets(self, failure: Failure) -> Failure:

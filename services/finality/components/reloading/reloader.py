@@ -13,7 +13,7 @@ from typing import NamedTuple
 from finality.components.reloading.rebuild_components import Stopping, Swap
 from finality.components.reloading.validate import check_files, check_values, probe_servers, require_rules, usable
 from finality.core.errors import FinalityError, UsageError
-from finality.core.metrics import Figure, by_label
+from finality.core.metrics import MetricSample, by_label
 from finality.host.host import Host
 from finality.host.shared_resources import Shared
 from finality.plugins.process_pool import ManagedPlugin
@@ -130,12 +130,12 @@ class Reloader:
         actions = self._shared.kept.get("executor")
         return tuple(map("/".join, actions)) if isinstance(actions, dict) else ()
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The metrics."""
         return [
             *by_label("finality_settings_reloads_total", self._results),
-            Figure("finality_settings_reload_failed", int(bool(self.error))),
-            Figure("finality_settings_restart_needed", len(self.restart_needed)),
+            MetricSample("finality_settings_reload_failed", int(bool(self.error))),
+            MetricSample("finality_settings_restart_needed", len(self.restart_needed)),
         ]
 
     def reload(self, is_asked: bool) -> None:

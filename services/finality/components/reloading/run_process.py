@@ -83,7 +83,7 @@ def run_process(host: Host, main: Runner, launch: Launch, logging: Logging, orig
     trail.started(reloader.good.flat)
     host.timeout_s = lambda: seconds(shared.context.watchdog.timeout) if shared.context.watchdog.enabled else 0
     stalls = StallWatch(host.timeout_s, lambda other: _probe(shared.context, (shared.site, other)))
-    host.figures = lambda: [*reports.figures(), *stalls.figures()]
+    host.metrics = lambda: [*reports.metrics(), *stalls.metrics()]
 
     def report() -> None:
         # A new installation has no topics until the main component is built.

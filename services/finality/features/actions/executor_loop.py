@@ -30,7 +30,7 @@ from msgspec.structs import replace
 
 from finality.core.errors import FinalityError, Retry
 from finality.core.interfaces import Clock, GroupReader, Level, Log, SourcePartition, StepHook
-from finality.core.metrics import Figure, by_label
+from finality.core.metrics import MetricSample, by_label
 from finality.features.actions.action_file import Action
 from finality.features.actions.action_request import Order, read_order
 from finality.features.actions.http_client import Away, InDoubt
@@ -47,11 +47,11 @@ __all__ = ["Answers", "CarryOut", "Executor"]
 
 _BATCH = 500
 _PAUSES_S = (1, 2, 5, 10, 20, 30)
-_MOST_WAITING = 10_000
+_MAX_WAITING = 10_000
 _GRACE_S = 20.0
 _CHECK_VALID_MS = 20_000
 _WAITING_NS = 2 * 10**9  # between two checks of a make-up run that has to wait
-_CALM_S = 300.0  # A target's outage warning clears if no request has gone to it for this long.
+_QUIET_PERIOD_S = 300.0  # A target's outage warning clears if no request has gone to it for this long.
 CarryOut = Callable[[Action, Order, bool], Result]
 
 
@@ -170,9 +170,12 @@ class Executor:
         time.sleep(0.02)
         return all(task.running is None for task in self._tasks.values())
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the executor's metrics."""
-        return [Figure("finality_waiting_orders", len(self._tasks)), *by_label("finality_orders_total", self._counts)]
+        return [
+            MetricSample("finality_waiting_orders", len(self._tasks)),
+            *by_label("finality_orders_total", self._counts),
+        ]
 
     def close(self) -> None:
         """Wait briefly for running requests, then close. The next executor handles the unfinished ones as in doubt."""
@@ -189,7 +192,7 @@ class Executor:
 
     def _take(self) -> int:
         """Read new requests, unless too many are already waiting."""
-        if len(self._tasks) >= _MOST_WAITING:
+        if len(self._tasks) >= _MAX_WAITING:
             return 0
         records = self._reader.poll(_BATCH, 0.02 if self._tasks else 0.25)
         for place in self._reader.closed():
@@ -347,7 +350,7 @@ class Executor:
                 task.is_again |= away.is_unsure
                 is_final = isinstance(away, InDoubt)
                 if not is_final:
-                    self._log.begins("target_away", f"action {order.action}: {away}", about, _CALM_S)
+                    self._log.begins("target_away", f"action {order.action}: {away}", about, _QUIET_PERIOD_S)
                 if is_final or (away.is_unsure and not may_repeat(self._actions[order.tenant, order.action])):
                     ended[ident] = self._note(task, "in doubt", answer=f"{away}; it is not sent twice")
                     continue

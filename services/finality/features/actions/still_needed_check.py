@@ -23,7 +23,7 @@ __all__ = ["BEHIND", "UNMARKED", "WAITING", "Answerer", "NeedCheck", "Question",
 UNMARKED = "the reruns of its series come back without the mark of their request, so each would get a new budget"
 BEHIND = "the job index is behind the certified log"  # Not a verdict: the rerun waits, and is checked again.
 WAITING = "the latest run of its series has not ended"  # A make-up run waits for that, until its request expires.
-_PATIENCE_MS = 10_000
+_TIMEOUT_MS = 10_000
 _BLOCKED_S = 86_400
 _RENEW_MS = 120_000
 _EXPIRY = Expiry("5 minutes after the last write", lambda _, now: now + 300 * 10**9)
@@ -90,7 +90,7 @@ class NeedCheck:
             advice = "pass ${order} on to the rerun or set 'rerun: false', and then restart the executor"
             text = f"{subject} is stopped for a day, because {UNMARKED}; {advice}"
             FAILURES.report(ITEM_SET_ASIDE, subject, text, _BLOCKED_S)
-        return "" if reason is None and now - question.asked > _PATIENCE_MS else reason
+        return "" if reason is None and now - question.asked > _TIMEOUT_MS else reason
 
     def close(self) -> None:
         """End the alerts about blocked series."""

@@ -24,6 +24,7 @@ from finality.features.alerts.outbox.miss_table import MissTable
 from finality.features.alerts.redacted import redacted_alert
 from finality.features.alerts.run_description import in_past_tense
 from finality.features.alerts.silences import SILENCES, Silence, silence_of_alert
+from finality.features.alerts.title import title_of
 from finality.features.series.profile import Profile
 from finality.features.series.settings_lookup import Registry
 from finality.index.series_members import is_placeholder_key
@@ -138,7 +139,7 @@ def alert_row(row: Listed) -> dict[str, Any]:
         "opened": iso(alert.opened),
         "silence": row.silence,
         "worst": list(map(_job_row, alert.worst)),
-        "title": news.title,
+        "title": title_of(news),
         "root": root and _job_row(root),
         "error": news.subject.error if news.subject else "",
         "affected": list(alert.affected),

@@ -11,7 +11,7 @@ from finality.core.alerts import Alert
 from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import FinalityError
 from finality.core.interfaces import Alerts, Clock
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.notes import Followed
 from finality.features.collectors.poller import starting_position
 from finality.features.collectors.worker import CountingOutlet, Worker
@@ -67,16 +67,16 @@ class Collectors:
         time.sleep(_STEP_S)
         return 0
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the metrics of each collector. A standby site reports none."""
         found = []
         for name, worker in self._workers.items():
             found += [
-                Figure("finality_collector_lag_seconds", self._lag_ns(worker) / 10**9, (name,)),
-                Figure("finality_collector_behind", self._is_behind(name, worker), (name,)),
-                Figure("finality_collector_records_total", worker.outlet.written, (name,)),
-                Figure("finality_collector_dropped_records_total", worker.outlet.dropped, (name,)),
-                Figure("finality_collector_failed_polls_total", worker.failures, (name,)),
+                MetricSample("finality_collector_lag_seconds", self._lag_ns(worker) / 10**9, (name,)),
+                MetricSample("finality_collector_behind", self._is_behind(name, worker), (name,)),
+                MetricSample("finality_collector_records_total", worker.outlet.written, (name,)),
+                MetricSample("finality_collector_dropped_records_total", worker.outlet.dropped, (name,)),
+                MetricSample("finality_collector_failed_polls_total", worker.failures, (name,)),
             ]
         return found
 

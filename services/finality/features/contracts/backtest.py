@@ -21,7 +21,7 @@ from finality.core.contracts.quantity import parse_duration
 from finality.features.contracts.draft import Draft
 from finality.features.contracts.limit_inference import duration_text, quantile, round_up
 from finality.features.contracts.stored_runs import is_placeholder
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = ["Backtest"]
 
@@ -45,13 +45,13 @@ class Backtest:
     `zone` is the time zone for calendar patterns if the draft has no schedule.
     """
 
-    def __init__(self, draft: Draft, results: Sequence[Run], zone: str) -> None:
+    def __init__(self, draft: Draft, results: Sequence[StoredRun], zone: str) -> None:
         self._draft, self._spec = draft, draft.spec
         self._zone = ZoneInfo(draft.spec.get("expect", {}).get("zone", zone))
         self._empty = sorted({int(run.slot or run.began) / 1e9 for run in results if is_placeholder(run)})
         self._good = [run for run in results if run.phase in ("SUCCEEDED", "SKIPPED") and run.outcome]
 
-    def revise(self, by_series: Mapping[tuple[str, str], Sequence[Run]], may_widen: bool) -> bool:
+    def revise(self, by_series: Mapping[tuple[str, str], Sequence[StoredRun]], may_widen: bool) -> bool:
         """Correct the draft, and return whether it changed. Without `may_widen`, faulty terms are removed.
 
         `by_series` has the results of all series by tenant and name, ordered by start time.
@@ -64,10 +64,10 @@ class Backtest:
         self._upstream(by_series)
         return self._draft.document() != before
 
-    def _flagged(self, item: str) -> list[Run]:
+    def _flagged(self, item: str) -> list[StoredRun]:
         return [run for run in self._good if item in run.delta]
 
-    def _is_usual(self, flagged: Sequence[Run]) -> bool:
+    def _is_usual(self, flagged: Sequence[StoredRun]) -> bool:
         times = [run.began / 1e9 for run in self._good]
         return self._is_pattern([run.began / 1e9 for run in flagged], times, _RARE)
 
@@ -147,7 +147,7 @@ class Backtest:
             if "deadline" in self._spec:
                 self._extend_deadline(wider - grace)
 
-    def _upstream(self, by_series: Mapping[tuple[str, str], Sequence[Run]]) -> None:
+    def _upstream(self, by_series: Mapping[tuple[str, str], Sequence[StoredRun]]) -> None:
         """Remove each `after` term that flags a healthy run although the preceding upstream run was SATISFIED."""
         for term in list(self._spec.get("after", ())):
             others = by_series.get((self._draft.tenant, term["series"]), ())
@@ -164,7 +164,7 @@ def _seconds(duration: str) -> float:
     return parse_duration(duration) / 1e9
 
 
-def _taken(run: Run, item: str) -> float | None:
+def _taken(run: StoredRun, item: str) -> float | None:
     """The duration that a time limit was compared with, or None if the run does not report it."""
     try:
         return _seconds(run.actual.get(item, ""))

@@ -16,10 +16,10 @@ from finality.features.contracts.replay import is_misdated, replay
 from finality.features.contracts.spark_warning import spark_notes
 from finality.features.contracts.stored_runs import Effort, Period, StoredRuns, is_placeholder
 from finality.features.objectives.compliance import iso
-from finality.features.schedules.dry_run_schedules import MOST_MISSED
+from finality.features.schedules.dry_run_schedules import MAX_MISSED
 from finality.index.miss_definition import miss_of_result
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = ["NONE", "Preview", "preview"]
 
@@ -47,7 +47,7 @@ class _Pair(NamedTuple):
     """One run before and after. A missed run may exist on one side only."""
 
     began: int
-    stored: Run | None
+    stored: StoredRun | None
     result: Result | None
 
     @property
@@ -80,7 +80,7 @@ def preview(
     own = {(one.tenant, one.name): one for one in given}
     stored = StoredRuns(jobs, list((before | own).values()), period, effort)
 
-    def is_affected(run: Run) -> bool:
+    def is_affected(run: StoredRun) -> bool:
         chosen = stored.contract_of(run)
         return (run.tenant, run.contract[0]) in own or (chosen is not None and (chosen.tenant, chosen.name) in own)
 
@@ -154,7 +154,7 @@ class _Matcher:
                 yield pair
         self.kept = +self.kept
 
-    def _why_kept(self, run: Run, result: Result | None) -> str:
+    def _why_kept(self, run: StoredRun, result: Result | None) -> str:
         if is_placeholder(run):
             return self._why_miss_is_kept(run, result)
         if result is None or is_misdated(run, self._stored.period):
@@ -175,17 +175,17 @@ class _Matcher:
                 return "that missed a requirement which cannot be evaluated again"
         return ""
 
-    def _why_miss_is_kept(self, run: Run, result: Result | None) -> str:
+    def _why_miss_is_kept(self, run: StoredRun, result: Result | None) -> str:
         if result is not None:
             return "that a rerun made up for" if run.reruns or run.reason != "NEVER_BEGAN" else ""
         place = (run.tenant, run.contract[0])
         if place not in self._own or self._own[place].expect is None:
             return ""
-        is_checked = self._checked_from.get(place, run.began) < run.began and self._missed[place] < MOST_MISSED
+        is_checked = self._checked_from.get(place, run.began) < run.began and self._missed[place] < MAX_MISSED
         return "" if is_checked else "that had been missed outside the checked part of the schedule"
 
 
-def _result_of(run: Run) -> Result:
+def _result_of(run: StoredRun) -> Result:
     fields = ("job", "phase", "reason", "expected", "actual", "delta", "name", "series", "message", "url", "marks")
     result = {field: getattr(run, field) for field in fields}
     return result | {"contract": run.contract[0], "tenant": run.tenant, "outcome": run.outcome or OPEN}

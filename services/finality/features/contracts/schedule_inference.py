@@ -24,7 +24,7 @@ from finality.features.schedules.validation_and_slots import fault_of, slots
 __all__ = ["Cadence", "cadence_of"]
 
 _HOUR, _DAY = 3_600, 86_400
-_LEAST_FOR_CRON, _LEAST_FOR_INTERVAL, _MOST = 6, 8, 25_000  # runs
+_LEAST_FOR_CRON, _LEAST_FOR_INTERVAL, _MAX_RUNS = 6, 8, 25_000  # runs
 _MATCHING = 0.8  # of the runs must have a slot, and of the slots a run
 # The widths of a cluster. The first reveals a clock change, and the second suits schedulers that start jobs late.
 _WIDTHS = (2_400, 5_400)
@@ -59,7 +59,7 @@ def cadence_of(runs: Iterable[tuple[float, float]], zone: str = "UTC") -> Cadenc
 
     Each run is a pair of its scheduled time (or else its start) and its start.
     """
-    starts = dict(sorted(runs, reverse=True)[:_MOST])
+    starts = dict(sorted(runs, reverse=True)[:_MAX_RUNS])
     times = sorted(starts)
     gaps = sorted(later - earlier for earlier, later in pairwise(times))
     if len(times) < _LEAST_FOR_CRON or quantile(gaps, 0.5) < 50:

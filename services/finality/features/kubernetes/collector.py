@@ -155,4 +155,4 @@ class Collector:
             if error.status not in (400, 403):
                 raise
             text = f"{error}; allow patch on jobs, and see 'finality kubernetes release'"
-            SERVICE_LOG.begins("finalizer_refused", text, calm_s=60.0)  # One Job must not stop the others.
+            SERVICE_LOG.begins("finalizer_refused", text, quiet_period_s=60.0)  # One Job must not stop the others.

@@ -18,7 +18,7 @@ from finality.index.count_outcomes import Counted
 from finality.index.job_index import Subscriber
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.series_members import is_placeholder_key
 from finality.index.write_index import Change
 from finality.options import KubernetesOptions
@@ -37,7 +37,7 @@ class Statuses(Subscriber):
     def __init__(self, client: Client, options: KubernetesOptions, instance: str, jobs: IndexReader) -> None:
         self.writes = 0
         self._client, self._options, self._instance, self._jobs = client, options, instance, jobs
-        self._misses: deque[Run] = deque(maxlen=_WAITING)
+        self._misses: deque[StoredRun] = deque(maxlen=_WAITING)
         self._told: dict[str, str] = {}  # the problem of each CronJob, by uid
 
     def written(self, changes: Sequence[Change], numbers: Mapping[int, int], epoch: int) -> None:

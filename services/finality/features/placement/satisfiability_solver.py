@@ -21,12 +21,12 @@ from finality.features.placement.constraints import best_of
 from finality.features.placement.nodes import Ability, NodeClass
 from finality.features.placement.policy import Policy
 
-__all__ = ["Finding", "Terms", "solve"]
+__all__ = ["SolverResult", "Terms", "solve"]
 
 _Statement = tuple[str, Any]
 
 
-class Finding(NamedTuple):
+class SolverResult(NamedTuple):
     """The solver's result, which is unknown after a timeout. `conflict` has the statements that contradict."""
 
     verdict: Literal["satisfiable", "impossible", "unknown"]
@@ -87,7 +87,7 @@ def solve(
     classes: Mapping[str, NodeClass] = {},
     delivered: Mapping[str, Ability] = {},
     deadline: float = 0.0,
-) -> Finding:
+) -> SolverResult:
     """Check whether a run could satisfy the contract and the policies on one of the node classes.
 
     `deadline` is on the monotonic clock. Without classes, the capacity is not checked.
@@ -110,14 +110,14 @@ def solve(
     solver.add(*(z3.Implies(switch, formula) for switch, (_, formula) in zip(switches, statements, strict=True)))
     try:
         if _holds(solver, switches, deadline):
-            return Finding("satisfiable")
+            return SolverResult("satisfiable")
     except _Unknown:
-        return Finding("unknown")
+        return SolverResult("unknown")
     in_core = {str(switch) for switch in solver.unsat_core()}
     chosen = [number for number, switch in enumerate(switches) if str(switch) in in_core]
     with suppress(_Unknown):  # The set is impossible in any case; without time, the conflict is only less concise.
         chosen = _smallest(terms, solver, switches, deadline)
-    return Finding("impossible", tuple(statements[number][0] for number in chosen))
+    return SolverResult("impossible", tuple(statements[number][0] for number in chosen))
 
 
 def _holds(solver: Any, assumed: Sequence[Any], deadline: float) -> bool:

@@ -14,13 +14,12 @@ from finality.core.errors import FinalityError
 from finality.core.event import ENDED
 from finality.core.job_key import parse_job_key
 from finality.core.results.success_rate import Achieved
-from finality.features.placement.node_performance import WINDOW_S
-from finality.features.placement.node_performance import Run as NodeRun
+from finality.features.placement.node_performance import WINDOW_S, NodeRun
 from finality.features.placer.shared_state import PlacerState
 from finality.index.job_index import Subscriber
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.write_index import Change
 from finality.site.open_site import OpenSite
 
@@ -88,12 +87,12 @@ class Outcomes(Subscriber):
             self._desk.release(key, "ended")
 
 
-def _has_ended(run: Run) -> bool:
+def _has_ended(run: StoredRun) -> bool:
     """Whether the run has really ended. An expired job has an outcome, but may still be running."""
     return bool(run.outcome) and run.phase in ENDED
 
 
-def _counted(run: Run, claimed: str) -> list[_Counted]:
+def _counted(run: StoredRun, claimed: str) -> list[_Counted]:
     node, ended = run.labels.get("node") or claimed, run.ended
     if not node or ended is None or not (run.miss or run.outcome == "SATISFIED"):
         return []

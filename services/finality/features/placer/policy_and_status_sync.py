@@ -7,7 +7,7 @@ from itertools import islice
 
 import msgspec
 
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.notes import Followed
 from finality.core.results.node_reports import NODES, NodeReport, nodes_in
 from finality.features.placement.decision_documents import (
@@ -31,7 +31,7 @@ _SERIES, _TENANTS = 50, 100  # for which it reports what each class has delivere
 class Reporting:
     """Reads and writes the placer's records in the notes topic.
 
-    Only the service's own thread uses it, except for `figures`.
+    Only the service's own thread uses it, except for `metrics`.
     """
 
     def __init__(self, desk: PlacerState, notes: Followed, site: str) -> None:
@@ -81,26 +81,26 @@ class Reporting:
                     self._delivered[tenant] = delivered
                     DELIVERED.put(self._notes.notes, tenant, delivered, time.time_ns())
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The metrics."""
         desk = self._desk
         with desk.lock:
             status, results = self._current(), dict(desk.results)
-            found = [Figure("finality_placer_claims", len(desk.engine.book.claims))]
+            found = [MetricSample("finality_placer_claims", len(desk.engine.book.claims))]
         found += [
-            Figure("finality_placer_decision_seconds", desk.decision_s),
-            Figure("finality_placer_binding_seconds", desk.binding_s),
-            Figure("finality_placer_fragmentation_ratio", status.fragmentation),
-            Figure("finality_placer_rebalancings_total", desk.engine.sharing.rebalanced),
+            MetricSample("finality_placer_decision_seconds", desk.decision_s),
+            MetricSample("finality_placer_binding_seconds", desk.binding_s),
+            MetricSample("finality_placer_fragmentation_ratio", status.fragmentation),
+            MetricSample("finality_placer_rebalancings_total", desk.engine.sharing.rebalanced),
         ]
         for result in ("bound", "granted", "rejected", "advised", "unbound"):
-            found.append(Figure("finality_placer_decisions_total", results.get(result, 0), (result,)))
+            found.append(MetricSample("finality_placer_decisions_total", results.get(result, 0), (result,)))
         for row in status.quotas:
             for name, value in (("quota", row.quota), ("used", row.used), ("waiting", row.waiting)):
-                found.append(Figure(f"finality_placer_tenant_{name}_cores", value, (row.tenant, row.sla)))
+                found.append(MetricSample(f"finality_placer_tenant_{name}_cores", value, (row.tenant, row.sla)))
         for zone in status.zones:
             for name, value in (("capacity", zone.capacity), ("used", zone.used)):
-                found.append(Figure(f"finality_placer_zone_{name}_cores", value, (zone.cluster, zone.zone)))
+                found.append(MetricSample(f"finality_placer_zone_{name}_cores", value, (zone.cluster, zone.zone)))
         return found
 
     def _current(self) -> PlacerStatus:

@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 
 from finality.core.errors import DependencyError
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.names import Names
 from finality.features.contracts.apply import applied_contracts
 from finality.features.kubernetes.client import Client
@@ -117,10 +117,10 @@ class PlacerService:
         """Return why the placer cannot grant every claim, or "". At a standby site, it always counts as ready."""
         return (self._desk.trouble or "; ".join(list(self._desk.engine.uncounted.values()))) if self._is_active else ""
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the placer's metrics. Only the journal's writer reports quotas and zones."""
-        found = [Figure("finality_placer_ready", float(not self.lacks_readiness())), *self._index.figures()]
-        return found + ([] if self._desk.trouble else self._reporting.figures())
+        found = [MetricSample("finality_placer_ready", float(not self.lacks_readiness())), *self._index.metrics()]
+        return found + ([] if self._desk.trouble else self._reporting.metrics())
 
     def close(self) -> None:
         """Release the port and the connections. The claims stay in Kafka."""

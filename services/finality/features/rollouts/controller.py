@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from finality.core.contracts.contract import Contract
 from finality.core.errors import FinalityError
 from finality.core.interfaces import Clock
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.notes import Notes
 from finality.features.rollouts.advance_or_roll_back import judge
 from finality.features.rollouts.commands import Build, abort, advance
@@ -80,16 +80,18 @@ class RolloutController:
             holds = {ident: row.hold for ident, row in MEASUREMENTS.all(self._notes, self._clock.wall_ns()).items()}
             self._looking = self._pool.submit(partial(self._look, holds))
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return metrics for each rollout's current step, for stuck rollouts, and for the rollbacks of the
         last hour.
         """
         standing, recent, found = self._standing, self._clock.wall_ns() // 10**6 - _ROLLED_BACK_MS, []
         for place, (rollout, _) in standing.running.items():
-            found.append(Figure("finality_rollout_percent", rollout.percent, place))
-            found.append(Figure("finality_rollout_stuck", int(rollout.id in self._stuck), place))
+            found.append(MetricSample("finality_rollout_percent", rollout.percent, place))
+            found.append(MetricSample("finality_rollout_stuck", int(rollout.id in self._stuck), place))
         ended = [row for row in standing.ended if row.state == "rolled-back" and (row.ended_ms or 0) > recent]
-        return found + [Figure("finality_rollout_rolled_back", 1, one) for one in {(r.tenant, r.name) for r in ended}]
+        return found + [
+            MetricSample("finality_rollout_rolled_back", 1, one) for one in {(r.tenant, r.name) for r in ended}
+        ]
 
     def _keep(self, looking: Future[dict[str, Measurement]]) -> None:
         try:

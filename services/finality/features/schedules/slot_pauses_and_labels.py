@@ -15,7 +15,7 @@ from finality.features.schedules.example_job import example_series
 from finality.features.schedules.known_runs import series_of_earlier_run
 from finality.features.schedules.missed_run_events import is_selected
 from finality.features.schedules.per_series import PerSeries
-from finality.features.schedules.timetable import Owner, Run, Timetable
+from finality.features.schedules.timetable import Owner, StartedRun, Timetable
 from finality.features.series.labels import recent_labels
 from finality.features.series.records import BREAKS, Break
 from finality.features.series.repeating_pauses import covers_slot
@@ -26,7 +26,7 @@ from finality.index.series_queries import latest_real_run_of_contract
 __all__ = ["SeriesSlots"]
 
 _Empty = list[tuple[int, Owner | None]]
-_Runs = Callable[[], Iterable[Run]]
+_Runs = Callable[[], Iterable[StartedRun]]
 
 
 class SeriesSlots:

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from finality.features.scripts.delivery import Delivery
     from finality.features.scripts.output_delivery import OutputDelivery
 
-__all__ = ["MAX_METRICS", "MAX_TAIL", "NAME", "RUN_ID", "Run", "check_labels", "check_name"]
+__all__ = ["MAX_METRICS", "MAX_TAIL", "NAME", "RUN_ID", "ReportedRun", "check_labels", "check_name"]
 
 RUN_ID = r"^[A-Za-z0-9_-]{1,64}$"
 MAX_METRICS = 50
@@ -58,7 +58,7 @@ def check_labels(labels: Mapping[str, str]) -> Mapping[str, str]:
     return labels
 
 
-class Run:
+class ReportedRun:
     """A run that is reported to Finality.
 
     Empty arguments default to FINALITY_URL, FINALITY_TOKEN and FINALITY_TENANT. `warn` receives one line for each

@@ -13,7 +13,7 @@ from time import monotonic
 
 from finality.core.errors import Rejected, Retry
 from finality.core.interfaces import Log, RawRecord, SourcePartition
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.features.topics.catalog_follower import FollowedCatalog
 from finality.features.topics.clusters import is_allowed, is_read
 from finality.features.topics.mapper import Mapper
@@ -136,10 +136,10 @@ class MappingReader:
         """Release all partitions and subscribe again."""
         self._reader.rejoin()
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return a metric for each paused topic."""
         topics = sorted({place.topic for place in tuple(self._troubled)})
-        return [Figure("finality_topic_paused", 1, (self._cluster, topic)) for topic in topics]
+        return [MetricSample("finality_topic_paused", 1, (self._cluster, topic)) for topic in topics]
 
     def _subscribe(self, catalog: Catalog) -> None:
         self._looked_at = monotonic()
@@ -153,7 +153,7 @@ class MappingReader:
             for topic in row.document.spec.topics if row.document and row.reads_from(self._cluster) else ():
                 if not is_allowed(self._context, row.version.tenant, self._cluster, topic):
                     text = f"source {row.title} may not read topic {topic}; add it to topics.allow and restart ingest"
-                    self._log.begins("topic_not_allowed", text, topic, calm_s=3 * _LIST_S)
+                    self._log.begins("topic_not_allowed", text, topic, quiet_period_s=3 * _LIST_S)
 
     def _prepare(self, catalog: Catalog, raw: RawRecord, stopped: set[SourcePartition]) -> bool:
         """Map a record. Returns False, and pauses its partition, if that must wait."""

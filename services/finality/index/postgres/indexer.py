@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import partial
 
 from finality.core.errors import DependencyError, IntegrityFault, Retry
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.results.job_table import Checkpoint, encode_checkpoint
 from finality.index.catch_up_status import Backlog
 from finality.index.contract_version_cache import SplitLabels
@@ -129,12 +129,12 @@ class Indexer:
         """Why its partitions are not current, or "". An indexer without partitions is a ready spare."""
         return self._backlog.reason if self._leases.owned else ""
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The metrics of its partitions."""
         return [
-            Figure("finality_indexer_partitions", len(self._leases.owned) if self._is_prepared else 0),
-            Figure("finality_indexer_rows_total", self._rows),
-            Figure("finality_indexer_lag_records", self._behind),
+            MetricSample("finality_indexer_partitions", len(self._leases.owned) if self._is_prepared else 0),
+            MetricSample("finality_indexer_rows_total", self._rows),
+            MetricSample("finality_indexer_lag_records", self._behind),
         ]
 
     def close(self) -> None:

@@ -93,7 +93,7 @@ class SenderCheck:
         except FinalityError as error:
             self._offset, self._retry_at = 0, time.monotonic() + _RETRY_S
             text = f"events record their topic instead of their sender, because ingest cannot read the notes: {error}"
-            self._log.begins("senders_unverified", text, calm_s=2 * _RETRY_S)
+            self._log.begins("senders_unverified", text, quiet_period_s=2 * _RETRY_S)
 
 
 def _signature(key: _Key, source: str, sender: bytes, value: bytes, headers: Headers) -> bytes:

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from finality.core.event import ENDED
 from finality.sources.kubernetes.status_strings import (
-    MOST_ATTEMPTS,
+    MAX_ATTEMPTS,
     Box,
     State,
     conditions,
@@ -133,7 +133,7 @@ def ray(box: Box) -> State:
         start,
         over,
         attempt=max(count(status, "failed") + (phase != "FAILED"), 1),
-        limit=limit + 1 if limit < MOST_ATTEMPTS else 0,
+        limit=limit + 1 if limit < MAX_ATTEMPTS else 0,
     )
 
 

@@ -48,7 +48,7 @@ from finality.sources.kubernetes.descriptions import (
 )
 from finality.sources.kubernetes.state_corrections import corrected
 from finality.sources.kubernetes.states import KINDS
-from finality.sources.kubernetes.status_strings import MOST_ATTEMPTS, Box, State, guess
+from finality.sources.kubernetes.status_strings import MAX_ATTEMPTS, Box, State, guess
 from finality.sources.reading.descriptions import message_of, seconds_of, with_placement, with_trigger
 from finality.sources.reading.list_entries import map_items
 from finality.sources.reading.payload import clip, json_object, number_text, object_at, text_at
@@ -67,7 +67,7 @@ _SHAPES = (  # fields of spec or status that only one kind has, for objects that
 )
 _NOT_CUSTOM = re.compile(r"(?:(?:.*\.)?k8s\.io|[a-z]*)", re.ASCII)  # built-in API groups: core, apps, *.k8s.io
 _X_K8S = ".x-k8s.io"  # job kinds of Kubernetes subprojects
-_MOST_LABELS = 64
+_MAX_LABELS = 64
 
 
 class Kubernetes:
@@ -230,7 +230,7 @@ class Kubernetes:
             job=key,
             at=at,
             precision=precision,
-            attempt=state.attempt if state.attempt <= MOST_ATTEMPTS else 0,
+            attempt=state.attempt if state.attempt <= MAX_ATTEMPTS else 0,
             max_attempts=state.limit,
             conditions={"deleting": True} if node is None and text_at(metadata, "deletionTimestamp") else {},
             created=created,
@@ -320,7 +320,7 @@ def _labels(metadata: Box) -> dict[str, str]:
     texts = sorted(
         (name, text) for name, text in own.items() if type(text) is str and name.isascii() and len(name) <= 320
     )
-    labels = {name: clip(text, 128) for name, text in texts[:_MOST_LABELS]}
+    labels = {name: clip(text, 128) for name, text in texts[:_MAX_LABELS]}
     if text_at(metadata, "namespace"):
         labels["namespace"] = clip(text_at(metadata, "namespace"), 256)
     return labels

@@ -17,7 +17,7 @@ from collections.abc import Callable
 
 from finality.sources.kubernetes.operators import flink, ray
 from finality.sources.kubernetes.status_strings import (
-    MOST_ATTEMPTS,
+    MAX_ATTEMPTS,
     Box,
     State,
     code,
@@ -60,7 +60,7 @@ def job(box: Box) -> State:
         "PENDING",
         start=start,
         attempt=max(failed + (1 if active else 0), 1),
-        limit=limit + 1 if type(limit) is int and 0 <= limit < MOST_ATTEMPTS else 0,
+        limit=limit + 1 if type(limit) is int and 0 <= limit < MAX_ATTEMPTS else 0,
         metrics={f"pods_{name}": str(count(status, name)) for name in ("active", "failed", "succeeded")}
         if status
         else {},
@@ -130,7 +130,7 @@ def tekton(box: Box) -> State:
         "PENDING",
         start=text_at(status, "startTime"),
         attempt=(len(tried) if type(tried) is list else 0) + 1,
-        limit=retries + 1 if type(retries) is int and 0 < retries < MOST_ATTEMPTS else 0,
+        limit=retries + 1 if type(retries) is int and 0 < retries < MAX_ATTEMPTS else 0,
     )
     for value in ("True", "False", "Unknown"):
         row = conditions(status, value).get("Succeeded")

@@ -67,7 +67,7 @@ def say_alerts(gate: GateCase) -> None:
     alert.add(problem(1, gate.now // 10**6), gate.now // 10**6, HOUR)
     silence = Silence("acme", "*", "new disks of acme", "me", 1, 0, "22:00", "UTC", HOUR)
     for kind, says in ((ALERT, alert), (SILENCE, silence)):
-        gate.kept.notes.say(note_key(kind, "1"), msgspec.to_builtins(says), gate.now)
+        gate.kept.notes.put_note(note_key(kind, "1"), msgspec.to_builtins(says), gate.now)
     gate.keeper.step()
 
 
@@ -76,7 +76,7 @@ def door(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Door]:
     gate = GateCase()
     case = ApiCase(tmp_path_factory.mktemp("index"), model_events())
     case.read()
-    case.visitor = gate.gate.visitor  # type: ignore[method-assign]
+    case.principal = gate.gate.principal  # type: ignore[method-assign]
     outbox = Outbox({}, Names(), lambda: "")
     say_alerts(gate)
     for routes in (

@@ -10,7 +10,7 @@ import pytest
 
 from finality.api.access import oidc_token_validator as module
 from finality.api.access.oidc_token_validator import Issuer
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.core.errors import Retry
 from finality.settings import IssuerOptions
 from support.api.gate_case import GateCase
@@ -35,18 +35,18 @@ def test_a_token_is_its_role_and_tenants_and_may_begin_a_session(there: Loopback
     issuer = believed(there)
     guest = issuer.guest(there.token(**CLAIMS))
     assert guest is not None
-    assert guest.visitor == Visitor("ada", "operator", frozenset({"acme", "ops"}))
+    assert guest.principal == Principal("ada", "operator", frozenset({"acme", "ops"}))
     several = issuer.guest(there.token(finality_role=["staff", "reader", "admin"], finality_tenants="*"))
     assert several is not None
-    assert several.visitor == Visitor("ada", "admin", None)
+    assert several.principal == Principal("ada", "admin", None)
     none = issuer.guest(there.token(finality_role="reader"))
     assert none is not None
-    assert not none.visitor.sees("acme"), "who names no tenant sees none"
+    assert not none.principal.sees("acme"), "who names no tenant sees none"
     case = GateCase(issuer)
     found = case.gate.sign_in(there.token(**CLAIMS))
     assert found is not None
-    assert case.gate.visitor({}, {"finality_session": found.text}) == guest.visitor
-    assert case.gate.sender({"authorization": f"Bearer {there.token(**CLAIMS)}"}) == guest.visitor
+    assert case.gate.principal({}, {"finality_session": found.text}) == guest.principal
+    assert case.gate.sender({"authorization": f"Bearer {there.token(**CLAIMS)}"}) == guest.principal
     case.gate.close()
 
 

@@ -9,7 +9,7 @@ from typing import Any
 import grpc
 import pytest
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.stream.outcome_bloom_filter import Layer, OutcomeFilter
 from finality.api.stream.server import SERVICE, Streamed, StreamServer, message
 from finality.core.errors import UsageError
@@ -28,7 +28,10 @@ class Case:
 
     def __init__(self, folder: Path) -> None:
         self.api = ApiCase(folder, model_events(), 1)
-        self.api.visitors = {"all": Visitor("all", "reader", None), "u": Visitor("u", "reader", frozenset({"umbra"}))}
+        self.api.principals = {
+            "all": Principal("all", "reader", None),
+            "u": Principal("u", "reader", frozenset({"umbra"})),
+        }
         self.outcomes = OutcomeFilter()
         self.server = StreamServer(
             Streamed(self.api.jobs, self.api.changes, self.outcomes), self.api, Address("127.0.0.1", 0)

@@ -15,7 +15,7 @@ from finality.core.jobs.key_index import KeyIndex
 @pytest.fixture(params=[(4, 3, 12, 2), (1, 0, 0, 1), (128, 1_024, 16_384, 32)], ids=["small", "tiny", "real"])
 def pages(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     """Sizes at which a few jobs do what millions do, and the product's own."""
-    for name, size in zip(("_FULL", "_LATEST", "_MOST", "_OPEN"), request.param, strict=True):
+    for name, size in zip(("_FULL", "_LATEST", "_MAX_UNCOMPRESSED", "_OPEN"), request.param, strict=True):
         monkeypatch.setattr(finished_jobs, name, size)
 
 

@@ -67,6 +67,6 @@ def test_a_waiting_request_runs_when_it_may_and_says_why_it_expired():
         case.now += HOUR
         executor.step()
         expired = orders_in(case.notes.notes, case.now)[second]
-        assert case.told == [(first, True)]
+        assert case.results == [(first, True)]
         assert expired.state == "expired"
         assert WAITING in expired.answer

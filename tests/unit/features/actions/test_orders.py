@@ -52,16 +52,16 @@ def test_an_executor_that_dies_repeats_no_order(target: ActionTarget, step: str,
     until(lambda: case.topic.committed == 3, "the last order", case.begin().step)
     if idempotent:
         assert set(target.effects) == set(orders)
-        assert {ident for ident, ok in case.told if ok} == set(orders)
+        assert {ident for ident, ok in case.results if ok} == set(orders)
     else:
         keys = [seen.headers["idempotency-key"] for seen in target.seen]
         assert len(keys) == len(set(keys)), "sent twice to a target that does not know keys"
         states = [done.state for done in orders_in(case.notes.notes, case.now).values()]
         assert states.count("in doubt") == 3 if step != "order.told" else "done" in states
     third = case.begin()
-    before = (len(target.seen), len(case.told))
+    before = (len(target.seen), len(case.results))
     third.step()
-    assert (len(target.seen), len(case.told)) == before
+    assert (len(target.seen), len(case.results)) == before
     case.close()
 
 
@@ -69,7 +69,7 @@ def test_two_executors_and_two_sites_do_each_order_once(target: ActionTarget) ->
     case = http_case(target)
     orders = [enqueue_request(case, number) for number in range(20)]
     both = [case.begin(), case.begin()]
-    while len({ident for ident, _ in case.told}) < 20:
+    while len({ident for ident, _ in case.results}) < 20:
         for executor in both:
             executor.step()
     assert set(target.effects) == set(orders)
@@ -103,7 +103,7 @@ def test_a_target_that_is_away_is_asked_again_until_nobody_waits(target: ActionT
     target.answer = lambda seen: (200, {})
     case.now += 60 * SECOND
     case.run(executor, 1)
-    assert case.told == [(first, True)]
+    assert case.results == [(first, True)]
     assert case.log.states == {}, "and the alert ends"
     assert states_of(case) == ["done", "expired"]
     case.close()
@@ -114,12 +114,12 @@ def test_orders_rest_while_actions_are_paused(target: ActionTarget) -> None:
     enqueue_request(case, 1)
     executor = case.begin()
     pause = {"owner": "ada", "reason": "the cluster moves", "since": 0}
-    case.notes.notes.say(note_key(PAUSE, "actions"), pause, case.now)
+    case.notes.notes.put_note(note_key(PAUSE, "actions"), pause, case.now)
     for _ in range(3):
         executor.step()
     assert target.seen == []
     assert any("ada paused all actions: the cluster moves" in line for line in case.lines)
-    case.notes.notes.say(note_key(PAUSE, "actions"), None, case.now + 1)
+    case.notes.notes.put_note(note_key(PAUSE, "actions"), None, case.now + 1)
     case.run(executor, 1)
     case.close()
 
@@ -131,7 +131,7 @@ def test_what_cannot_be_done_is_told_at_once(target: ActionTarget) -> None:
     enqueue_request(case, 3, expires_after="1", time="1")
     target.answer = lambda seen: (422, {"error": "no such run"})
     case.run(case.begin(), 2)
-    assert sorted(case.told) == [(missing, False), (refused, False)]
+    assert sorted(case.results) == [(missing, False), (refused, False)]
     answers = {done.answer for done in orders_in(case.notes.notes, case.now).values()}
     assert answers == {
         "tenant acme has no action 'nobody'",
@@ -225,10 +225,10 @@ def test_an_answer_that_comes_after_a_takeover_is_kept_for_the_new_site(target: 
     old.step()
     case.leads = False
     until(lambda: states_of(case) == ["done"], "the answer", old.step)
-    assert case.told == []
+    assert case.results == []
     case.leads = True
     case.run(case.begin(), 1)
-    assert case.told == [(order, True)]
+    assert case.results == [(order, True)]
     assert len(target.seen) == 1
     case.close()
 
@@ -241,7 +241,7 @@ def test_a_name_that_fits_in_no_header_fails_its_order_alone(target: ActionTarge
     odd = enqueue_request(case, 1, job=job_key("acme", "canonical", "prod", "nightly", name))
     usual = enqueue_request(case, 2)
     case.run(case.begin(), 2)
-    assert sorted(case.told) == [(odd, False), (usual, True)]
+    assert sorted(case.results) == [(odd, False), (usual, True)]
     assert len(target.seen) == 1
     case.close()
 
@@ -255,6 +255,6 @@ def test_an_order_whose_beginning_could_not_be_noted_is_sent_once_it_can(target:
         executor.step()
     case.notes.trouble = ""
     case.run(executor, 1)
-    assert case.told == [(order, True)]
+    assert case.results == [(order, True)]
     assert len(target.seen) == 1
     case.close()

@@ -124,15 +124,17 @@ def test_a_separate_executor_asks_the_validator_and_stops_an_unmarked_series(cas
     validator.step()
     for number, fields in enumerate([{}, {}, {"series": "other"}, {"requested_by": "ann"}], 1):
         enqueue_request(case, number, **{"series": "backup", **fields})
-        until(lambda number=number: len(case.told) == number, "a result", lambda: (executor.step(), validator.step()))
-    assert [is_done for _, is_done in case.told] == [False, False, True, True]
+        until(
+            lambda number=number: len(case.results) == number, "a result", lambda: (executor.step(), validator.step())
+        )
+    assert [is_done for _, is_done in case.results] == [False, False, True, True]
     assert any("the action rerun for the series acme/backup is stopped" in row.text for row in FAILURES.current())
     unanswered = enqueue_request(case, 5)
     executor.step()
     assert unanswered not in orders_in(case.notes.notes, case.now)
     case.now += 11 * 10**9
     case.run(executor, 5)
-    assert case.told[-1] == (unanswered, True)
+    assert case.results[-1] == (unanswered, True)
 
 
 def test_the_time_to_expire_counts_from_publication_unless_the_request_is_replaced_or_from_another_site(case):

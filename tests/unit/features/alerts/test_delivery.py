@@ -10,7 +10,7 @@ from contextlib import closing
 
 import pytest
 
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.features.alerts import rate_limited_sender
 from finality.features.alerts.alert_state import UNFINISHED, BrokenJob, DeliveryState, StoredAlert
 from finality.features.alerts.http_post import Post
@@ -33,7 +33,7 @@ def cases() -> Iterator[list[AlertCase]]:
 
 
 def words(case: AlertCase, kind: str) -> list[str]:
-    return [word for word, _ in case.servers[kind].told]
+    return [word for word, _ in case.servers[kind].notifications]
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -58,7 +58,7 @@ def test_an_alert_arrives_once_and_is_resolved_once(cases: list[AlertCase], kind
     case.alerting.met("acme", "nightly", case.now * 10**6)
     case.run(HOUR + 15 * MINUTE, 5_000)
     assert words(case, kind) == ["opened", "resolved"]
-    ids = {ident for _, ident in server.told}
+    ids = {ident for _, ident in server.notifications}
     assert len(ids) == 1
     case.restart()
     case.run(HOUR, MINUTE)
@@ -75,7 +75,7 @@ def test_a_message_whose_answer_was_lost_is_the_same_message(cases: list[AlertCa
     case.alerting.broken(broken)
     case.alerting.step()
     assert case.kept.notes.lacking("there", case.wall_ns()), "it is noted before anybody is told"
-    until(lambda: server.told, "the first message")
+    until(lambda: server.notifications, "the first message")
     case.now += 5_000
     case.restart()
     case.alerting.broken(broken)
@@ -140,7 +140,7 @@ def test_what_pagerduty_refuses_is_not_sent_again_and_is_said(
     (line,) = lines
     assert line.startswith("error alert_refused receiver pagerduty rejected the job alert VIOLATED for nightly: 400 ")
     assert "too-short-a-key" not in line, "though the answer held it"
-    assert Figure("finality_alert_requests_total", 1, ("pagerduty", "refused")) in case.alerting.figures()
+    assert MetricSample("finality_alert_requests_total", 1, ("pagerduty", "refused")) in case.alerting.metrics()
     case.alerting.met("acme", "nightly", (case.now + 1) * 10**6)
     case.run(HOUR, MINUTE)
     assert case.servers["pagerduty"].requests == 1, "nor is its end, which would be of nothing"
@@ -294,7 +294,7 @@ def test_a_response_that_arrives_during_a_switchover_is_recorded(cases: list[Ale
     cases.append(case := AlertCase("slack"))
     case.alerting.broken(problem(1, case.now))
     case.alerting.step()
-    until(lambda: case.servers["slack"].told, "the message")
+    until(lambda: case.servers["slack"].notifications, "the message")
     case.alerting.step(tells=False)
     case.restart()
     case.run(MINUTE, 10_000)

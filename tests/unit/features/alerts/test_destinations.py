@@ -61,7 +61,7 @@ def test_destinations_add_to_the_receivers_and_each_has_its_receipt(case, inbox)
     assert states(case, other) == dict.fromkeys(["webhook", "#data", "#billing"], "sent")
     assert counts(case) == {"#data": 2, "#billing": 2}
     assert sorted(inbox.recipients) == [("a@example.com",), ("b@example.com",)]
-    assert len(case.servers["webhook"].told) == 2
+    assert len(case.servers["webhook"].notifications) == 2
     assert case.slack.throttled == 0
 
 

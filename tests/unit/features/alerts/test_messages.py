@@ -110,7 +110,7 @@ def test_no_name_or_value_is_a_markup_in_slack(case: AlertCase, name: str) -> No
     (text,) = case.servers["slack"].texts  # type: ignore[attr-defined]
     assert len(text) < 4_000
     assert name[:3].strip("`") in text
-    assert all(len(server.told) == 1 for server in case.servers.values()), "others take it too"
+    assert all(len(server.notifications) == 1 for server in case.servers.values()), "others take it too"
 
 
 def test_a_webhook_never_grows_over_its_limit(case: AlertCase) -> None:

@@ -13,7 +13,7 @@ from finality.features.alerts.receivers.factory import kind_of
 from finality.features.alerts.service import Alerting
 from finality.runtime.log_lines import secrets_of
 from finality.settings import Context, load_context
-from support.api.kept_notes import KeptNotes
+from support.api.kept_notes import InMemoryNotes
 from support.web.alert_receivers import SECRET
 
 SITE = '[sites.primary.kafka]\n"bootstrap.servers" = "127.0.0.1:1"\n'
@@ -134,5 +134,5 @@ def test_logs_leave_out_keys_and_addresses_that_are_secret(tmp_path: Path) -> No
 def test_settings_accept_the_durations_of_contracts(tmp_path, text):
     tables = {"alerts": "quiet", "snapshots": "interval", "kubernetes": "watch_timeout", "fleets.a": "window"}
     context = loaded(tmp_path, "".join(f'[{table}]\n{name} = "{text}"\n' for table, name in tables.items()))
-    with closing(Alerting(context.alerts, KeptNotes(), SystemClock())) as alerting:
+    with closing(Alerting(context.alerts, InMemoryNotes(), SystemClock())) as alerting:
         assert alerting._quiet == 5_400_000

@@ -27,9 +27,9 @@ def test_a_refused_opening_and_a_refused_resolution_are_each_retried_once():
     case.run(MINUTE, 10_000)
     reload()
     assert server.requests == 2
-    assert server.told == []
+    assert server.notifications == []
     reload()
-    assert [kind for kind, _ in server.told] == ["opened"]
+    assert [kind for kind, _ in server.notifications] == ["opened"]
 
     server.faults.append(Fault(400))
     case.alerting.mended("VIOLATED", problem(1, case.now).job)

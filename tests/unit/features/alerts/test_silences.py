@@ -37,11 +37,11 @@ def at(text: str) -> int:
 def hush(case: AlertCase, span: int, **more: object) -> None:
     made = Silence("acme", "night*", "new disks", "me", case.now, case.now + span)
     made = msgspec.structs.replace(made, **more)
-    case.kept.notes.say(note_key(SILENCE, "s1"), msgspec.to_builtins(made), case.wall_ns(), made.ends * 10**6)
+    case.kept.notes.put_note(note_key(SILENCE, "s1"), msgspec.to_builtins(made), case.wall_ns(), made.ends * 10**6)
 
 
 def words(case: AlertCase) -> dict[str, list[str]]:
-    return {kind: [word for word, _ in server.told] for kind, server in case.servers.items()}
+    return {kind: [word for word, _ in server.notifications] for kind, server in case.servers.items()}
 
 
 def test_nothing_is_sent_and_what_is_still_broken_is_told_at_the_end(case: AlertCase) -> None:
@@ -63,7 +63,7 @@ def test_a_silence_that_is_taken_back_ends_at_once(case: AlertCase) -> None:
     hush(case, HOUR)
     case.alerting.broken(problem(1, case.now))
     case.run(MINUTE)
-    case.kept.notes.say(note_key(SILENCE, "s1"), None, case.wall_ns())
+    case.kept.notes.put_note(note_key(SILENCE, "s1"), None, case.wall_ns())
     case.run(MINUTE)
     assert words(case) == {kind: ["opened"] for kind in KINDS}
 

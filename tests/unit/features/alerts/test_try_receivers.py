@@ -44,7 +44,7 @@ def test_each_receiver_takes_a_test_and_its_end(servers: dict[str, Receiver], tm
     assert answers == [(f"my-{kind}", message, True) for kind in KINDS for message in ("opened", "resolved")]
     for kind, server in servers.items():
         wanted = ["opened"] if kind == "alertmanager" else ["opened", "resolved"]  # Its alert ends by `endsAt`.
-        assert [word for word, _ in server.told] == wanted, kind
+        assert [word for word, _ in server.notifications] == wanted, kind
         assert "TEST, nothing is wrong: this is a sample alert" in str(server.bodies[0]), kind
 
 

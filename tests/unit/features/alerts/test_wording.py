@@ -8,7 +8,9 @@ from msgspec.structs import replace
 from finality.core.contracts.format_durations import rounded_duration
 from finality.core.error_line import error_line
 from finality.features.alerts.alert_state import BrokenJob, described
-from finality.features.alerts.notification import AlertNotification, brief_of, news_of, text_of
+from finality.features.alerts.brief import brief_of
+from finality.features.alerts.notification import AlertNotification, news_of, text_of
+from finality.features.alerts.title import title_of
 from finality.features.alerts.unmet_requirement_text import unmet_in_words
 from finality.settings import ReceiverOptions
 from support.across_runs.dependent_runs import MINUTE, SECOND, run
@@ -238,15 +240,15 @@ def test_the_message_about_an_open_job_says_what_is_wrong_once(cause, fields, ti
     phase = "FAILED" if cause == "DRIFT" else "RUNNING"
     job = BrokenJob("acme/a/b/c/1", {"phase": "SUCCEEDED"}, {"phase": phase}, 0, 1, series="load", **fields)
     news = AlertNotification("id", 1, True, "acme", "load", cause, 1, (job,), 0, 0, "")
-    assert (news.title, brief_of(news)) == (title, [])
+    assert (title_of(news), brief_of(news)) == (title, [])
 
 
 def test_no_full_stop_comes_before_a_semicolon():
     job = BrokenJob("acme/a/b/c/1", {}, {}, 0, 1, series="load", message="The disk is full.", what="failed")
     news = AlertNotification("id", 1, True, "acme", "load", "VIOLATED", 1, (job,), 0, 0, "", top_cause="top cause: a")
-    assert news.title == "load (acme) failed: The disk is full; top cause: a"
-    assert "full; this happened at " in news._replace(is_late=True).title
-    assert news._replace(top_cause="").title.endswith("full.")
+    assert title_of(news) == "load (acme) failed: The disk is full; top cause: a"
+    assert "full; this happened at " in title_of(news._replace(is_late=True))
+    assert title_of(news._replace(top_cause="")).endswith("full.")
     assert ".;" not in text_of(replace(job, text="Set a deadline."))
 
 
@@ -267,8 +269,8 @@ def test_a_missed_slot_and_its_late_run_are_one_miss(watched):
 
     assert alert.count == 1
     assert shown == ["Update: load (default) failed: OSError: disk full"]
-    assert news_of(alert, alert.turn, True, "").title == "load (default) failed: OSError: disk full"
+    assert title_of(news_of(alert, alert.turn, True, "")) == "load (default) failed: OSError: disk full"
 
     site.run("load", "FAILED", "default", slot=str(slot))
     titles(site, MINUTE)
-    assert "(2 misses)" in news_of(alert, alert.turn, True, "").title
+    assert "(2 misses)" in title_of(news_of(alert, alert.turn, True, ""))

@@ -8,7 +8,7 @@ from contextlib import closing
 import pytest
 
 from finality.api.backend.server_backend import ServedBackend
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.http.serve import Server
 from finality.core.errors import DependencyError
 from finality.core.event import encode_event
@@ -34,7 +34,7 @@ def case(tmp_path_factory):
             tmp_path_factory.mktemp("api"), [*EVENTS, *secret, *run_events(key_of("clock", "other"), (10**5,))]
         )
     ) as made:
-        made.visitors |= {name: Visitor(name, "reader", frozenset((name,))) for name in ("acme", "other")}
+        made.principals |= {name: Principal(name, "reader", frozenset((name,))) for name in ("acme", "other")}
         yield made
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.read_yaml import load_contract
-from finality.features.contracts.admission import MOST, Admission, faults_alone, faults_beside
+from finality.features.contracts.admission import MAX_TENANT_CONTRACTS, Admission, faults_alone, faults_beside
 
 NIGHT = {"cron": "0 5 * * *", "zone": "Europe/Zurich", "grace": "1h"}
 
@@ -74,7 +74,7 @@ def test_a_run_that_another_contract_rules_cannot_be_expected() -> None:
 
 
 def test_a_tenant_has_so_many_contracts() -> None:
-    others = [made(f"c{number}", {"job": f"j{number}"}) for number in range(MOST)]
+    others = [made(f"c{number}", {"job": f"j{number}"}) for number in range(MAX_TENANT_CONTRACTS)]
     assert told(made("c0", {"job": "j0"}), *others) == [], "a new version is no further one"
     assert told(made("more", {"job": "x"}), *others) == [("metadata.name", False)]
     assert told(made("more", {"job": "x"}, "umbra"), *others) == []

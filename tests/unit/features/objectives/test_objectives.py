@@ -10,7 +10,7 @@ from html.parser import HTMLParser
 import pytest
 from jsonschema_rs import validate
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.core.contracts.contract import compile_contract
 from finality.core.hashing import entry_hash
 from finality.features.alerts.rules.budgets import Budgets
@@ -132,7 +132,7 @@ def test_the_alert_opens_once_and_resolves_when_runs_recover(index):
     figures = "3 of 13 runs missed in the last 1h; 96% of the budget is left"
     assert opened["data"]["summary"] == f"nightly (acme) is using its error budget too fast: {figures}"
     assert "3 of 13 runs missed in the last 1h; 96% of the budget is left" in json.dumps(opened)
-    assert {row.name: row.value for row in budgets.figures()}["finality_error_budget_remaining_ratio"] == 0.9583
+    assert {row.name: row.value for row in budgets.metrics()}["finality_error_budget_remaining_ratio"] == 0.9583
     budgets = Budgets(jobs, case.alerting, case, problem_of, lambda: now[0])  # after a restart
     assert look() == []
     index([(-0.2, "SATISFIED")] * 3)
@@ -200,7 +200,7 @@ def test_the_api_serves_proofs_that_hold_and_only_the_callers_tenants(tmp_path):
     document = {**CONTRACT, "spec": {**CONTRACT["spec"], "objective": {"met": "90%", "over": "366d"}}}
     applied = [Applied(compile_contract(json.dumps(document).encode()), 1)]
     case = ApiCase(tmp_path, model_events(), contract=CONTRACT, contracts=lambda: applied)
-    case.visitors["other"] = Visitor("other", "viewer", frozenset({"other"}))
+    case.principals["other"] = Principal("other", "viewer", frozenset({"other"}))
     case.read()
     with case.client() as client:
         jobs = [

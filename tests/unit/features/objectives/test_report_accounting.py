@@ -27,7 +27,7 @@ from finality.features.schedules.unjudged_slots import record_unjudged
 from finality.features.schedules.validation_and_slots import slots
 from finality.features.series.records import EXCUSES, Excuse
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter, Mark
 from support.api.reports import report_and_files
@@ -348,5 +348,5 @@ def test_a_file_that_cannot_be_verified_is_rejected(tmp_path, content, message):
     ],
 )
 def test_an_unmet_requirement_is_readable_and_still_differs_from_its_limit(reason, actual, text):
-    run = Run(reason=reason, delta={"runTime": ""}, expected={"runTime": "<= 50s"}, actual={"runTime": actual})
+    run = StoredRun(reason=reason, delta={"runTime": ""}, expected={"runTime": "<= 50s"}, actual={"runTime": actual})
     assert unmet_text(SimpleNamespace(run=run)) == text

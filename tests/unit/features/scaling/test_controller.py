@@ -23,8 +23,8 @@ class Naive:
     def __init__(self) -> None:
         self.total = self.last = 0.0
 
-    def step(self, wanted: float, there: float, seconds: float) -> float:
-        error = wanted - there
+    def step(self, wanted: float, observed: float, seconds: float) -> float:
+        error = wanted - observed
         self.total += GAINS.integral * error * seconds
         slope, self.last = (error - self.last) / seconds, error
         return min(max(GAINS.now * error + self.total + GAINS.derivative * slope, 0.0), 30.0)
@@ -32,16 +32,16 @@ class Naive:
 
 def answered(controller: Controller | Naive, delay_s: float) -> tuple[float, float]:
     """Overshoot in percent, and after how long it stays within 5 %."""
-    there = asked = 0.0
+    observed = asked = 0.0
     line = deque([0.0] * round(delay_s / STEP_S))
     sizes = []
     for number in range(round(SECONDS / STEP_S)):
-        line.append(there)
+        line.append(observed)
         seen = line.popleft()
         if number % round(LOOK_S / STEP_S) == 0:
             asked = controller.step(WANTED, seen, LOOK_S)
-        there += (asked - there) * STEP_S
-        sizes.append(there)
+        observed += (asked - observed) * STEP_S
+        sizes.append(observed)
     outside = [at for at, size in enumerate(sizes) if abs(size - WANTED) > 0.05 * WANTED]
     return max(0.0, max(sizes) / WANTED - 1) * 100, outside[-1] * STEP_S
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from finality.features.scaling.decisions import FLEET, Decision, FleetState, Rule, decisions_in
 from finality.features.scaling.fleet_store import FleetMemory
-from support.api.kept_notes import KeptNotes
+from support.api.kept_notes import InMemoryNotes
 
 
 class Clock:
@@ -24,7 +24,7 @@ def decided(after: int, says: str = "-", before: int = 10) -> Decision:
 
 
 def test_the_same_refusal_is_kept_once_and_each_change() -> None:
-    notes = KeptNotes()
+    notes = InMemoryNotes()
     clock = Clock()
     memory = FleetMemory(notes, clock, "primary")
     for _ in range(1_000):
@@ -39,12 +39,12 @@ def test_the_same_refusal_is_kept_once_and_each_change() -> None:
 
 
 def test_how_a_fleet_stands_says_since_when() -> None:
-    notes = KeptNotes()
+    notes = InMemoryNotes()
     clock = Clock()
     memory = FleetMemory(notes, clock, "primary")
     began = clock.s * 1000
     for mode in ["DISTURB_DETECTED", *["STEADY"] * 600]:
-        memory.stands("etl", FleetState(5, mode, clock.s * 1000))
+        memory.save_state("etl", FleetState(5, mode, clock.s * 1000))
         clock.s += 1
     (state,) = notes.notes.all(FLEET, FleetState, clock.wall_ns()).values()
     assert state.mode == "STEADY"

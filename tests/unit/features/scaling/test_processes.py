@@ -39,11 +39,11 @@ def pids(folder: Path) -> set[int]:
 def test_there_are_as_many_as_are_asked_for(folder: Path) -> None:
     fleet = workers(folder)
     fleet.keep(3)
-    assert fleet.there() == 3
+    assert fleet.observed() == 3
     first = pids(folder)
     fleet.keep(1)
-    assert fleet.there() == 1
-    until(lambda: len(pids(folder)) == 1, "the end of two", fleet.there)
+    assert fleet.observed() == 1
+    until(lambda: len(pids(folder)) == 1, "the end of two", fleet.observed)
     assert pids(folder) < first
     fleet.keep(2)
     assert len(pids(folder)) == 2
@@ -55,11 +55,11 @@ def test_who_comes_back_finds_them_at_work(folder: Path) -> None:
     known = pids(folder)
     first.close()
     second = workers(folder)
-    assert second.there() == 2
+    assert second.observed() == 2
     second.keep(2)
     assert pids(folder) == known
     second.keep(0)
-    until(lambda: not pids(folder), "their end", second.there)
+    until(lambda: not pids(folder), "their end", second.observed)
 
 
 def test_an_id_that_was_given_anew_is_not_taken_for_a_worker(folder: Path) -> None:
@@ -67,7 +67,7 @@ def test_an_id_that_was_given_anew_is_not_taken_for_a_worker(folder: Path) -> No
     (folder / f"{os.getpid()}.worker").write_text("1")
     (folder / "strange.worker").write_text("")
     fleet = workers(folder)
-    assert fleet.there() == 0
+    assert fleet.observed() == 0
     fleet.keep(0)
     assert list(folder.iterdir()) == []
 
@@ -100,10 +100,10 @@ def test_one_that_ended_is_replaced_and_one_that_fails_at_once_gets_pauses(
     failing = Processes("bad", ["sh", "-c", ends_once_recorded], bad, folder.parent, 1)
     for tries, pause_s in enumerate((1, 2, 4), 1):
         failing.keep(1)
-        until(lambda: failing.there() == 0, "the end of the worker")
+        until(lambda: failing.observed() == 0, "the end of the worker")
         now += pause_s - 0.25
         failing.keep(1)
-        assert failing.there() == 0
+        assert failing.observed() == 0
         assert len(count.read_text()) == tries
         now += 0.25
 
@@ -111,6 +111,6 @@ def test_one_that_ended_is_replaced_and_one_that_fails_at_once_gets_pauses(
 def test_what_cannot_be_run_is_said_and_tried_again(folder: Path) -> None:
     fleet = Processes("etl", ["/no/such/program"], folder, folder.parent, 1)
     fleet.keep(2)
-    assert fleet.there() == 0
+    assert fleet.observed() == 0
     with pytest.raises(UsageError, match="does not exist"), suppress(OSError):
         Processes("etl", ["true"], folder, folder / "nowhere", 1)

@@ -25,7 +25,7 @@ from finality.features.schedules.expected_runs import decided_in, outlook
 from finality.features.schedules.timetable import Timetable
 from finality.sources.base import Mapped
 from finality.verify.refold import Refold
-from support.api.kept_notes import KeptNotes
+from support.api.kept_notes import InMemoryNotes
 from support.command import finality
 from support.contract_documents import contract, tree
 from support.histories.drawn import HOME
@@ -46,7 +46,7 @@ class Live:
         self.now = START
         self.records = []
         self.outcomes = {}
-        self.notes = KeptNotes()
+        self.notes = InMemoryNotes()
         self.contracts = [contract({"selector": {"job": "n"}, **spec})]
         voters = (Voters(1, "primary", ("r1",)),)
         start = Genesis(1, str(START), "n", Parameters(), 1, "primary", voters, 4)

@@ -17,7 +17,7 @@ from support.servers.environments import conda_programs
 def program(tmp_path_factory):
     folder = tmp_path_factory.mktemp("download")
     with closing(ApiCase(folder, [])) as case:
-        case.visitor = lambda headers, cookies: None
+        case.principal = lambda headers, cookies: None
         with case.client() as client:
             content, checksum = (client.get(f"/download/finality.pyz{end}").content for end in ("", ".sha256"))
     assert checksum.decode() == f"{sha256(content).hexdigest()}  finality.pyz\n"

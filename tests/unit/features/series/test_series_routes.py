@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 
 from finality.api.backend.notes import NoteStore
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.core.event import Event
 from finality.core.notes import note_key
 from finality.features.series.records import BREAKS, EXCUSES
@@ -36,7 +36,7 @@ def api(tmp_path):
     noted = NoteStore()
 
     def say(kind, ident, fields, ends):
-        noted.records.say(note_key(kind, ident), fields, time.time_ns(), ends)
+        noted.records.put_note(note_key(kind, ident), fields, time.time_ns(), ends)
 
     def ask(who, path, body=None):
         return client.request("POST" if body else "GET", f"/api/v1/{path}", json=body, headers={"x-who": who})
@@ -44,9 +44,9 @@ def api(tmp_path):
     with current_fold():
         events = [encoded_event(Event(job=JOB, phase="FAILED", series=SERIES["name"]))]
         case = ApiCase(tmp_path, events, 1, contract=CONTRACT, noted=noted, say=say)
-    case.visitors = {role: Visitor(role, role, frozenset({"acme"})) for role in ROLES}
-    case.visitors |= {name: Visitor(name, "admin", frozenset({name})) for name in ("beta", "gamma")}
-    case.visitors |= {name: Visitor(name, "operator", frozenset({"acme"})) for name in LIKE_SERVICES}
+    case.principals = {role: Principal(role, role, frozenset({"acme"})) for role in ROLES}
+    case.principals |= {name: Principal(name, "admin", frozenset({name})) for name in ("beta", "gamma")}
+    case.principals |= {name: Principal(name, "operator", frozenset({"acme"})) for name in LIKE_SERVICES}
     case.read()
     with closing(case), case.client() as client:
         yield ask, noted.records

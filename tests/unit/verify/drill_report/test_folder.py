@@ -57,7 +57,7 @@ def test_what_is_no_report_is_refused(mine: DrillFolder, tmp_path: Path) -> None
         (sound.replace(b'"lost":0,', b""), "'lost'"),
         (sound.replace(b'"lost":0,', b'"lost":0,"more":1,'), "'more'"),
         (sound.replace(b'"wanted":5', b'"wanted":"5"'), "'goals'"),
-        (b" " * (read_report_folder.MOST_OF_REPORT + 1), "is larger than"),
+        (b" " * (read_report_folder.MAX_REPORT_BYTES + 1), "is larger than"),
     ):
         report.write_bytes(packed)
         refused(mine.path, UsageError, says)
@@ -116,25 +116,25 @@ def test_a_file_that_ends_within_its_packing_is_named(mine: DrillFolder) -> None
 def test_a_small_file_that_unpacks_to_a_huge_one_is_refused(mine: DrillFolder, monkeypatch: pytest.MonkeyPatch) -> None:
     path = mine.path / LOG
     sound = path.read_bytes()
-    path.write_bytes(gzip.compress(b" " * (read_report_folder.MOST_OF_LINE + 5)))
+    path.write_bytes(gzip.compress(b" " * (read_report_folder.MAX_LINE_BYTES + 5)))
     assert path.stat().st_size < 20_000
     mine.sign_again()
-    refused(mine.path, UsageError, f"line 1: is longer than the limit of {read_report_folder.MOST_OF_LINE} bytes")
+    refused(mine.path, UsageError, f"line 1: is longer than the limit of {read_report_folder.MAX_LINE_BYTES} bytes")
     path.write_bytes(sound)
     mine.sign_again()
     assert check_report(mine.path, SIGNER.key)["ok"]
-    for limit in ("MOST_LINES", "MOST_BYTES"):
+    for limit in ("MAX_LINES", "MAX_BYTES"):
         with monkeypatch.context() as patched:
             patched.setattr(read_report_folder, limit, 50)
             refused(mine.path, UsageError, "the raw files exceed the limit of")
     with monkeypatch.context() as patched:
-        patched.setattr(read_site_logs, "MOST_DIGESTED", 30)  # of 4, 8, 12 and 16 records
+        patched.setattr(read_site_logs, "MAX_DIGESTED", 30)  # of 4, 8, 12 and 16 records
         refused(
             mine.path,
             UsageError,
             "the input of primary, generation 2 requests digests of more than the limit of 30 items",
         )
-    monkeypatch.setattr(read_report_folder, "MOST_FILES", 5)
+    monkeypatch.setattr(read_report_folder, "MAX_FILES", 5)
     refused(mine.path, UsageError, "has more than the limit of 5 files")
 
 

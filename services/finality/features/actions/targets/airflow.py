@@ -29,7 +29,7 @@ __all__ = ["airflow"]
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _MS = timedelta(milliseconds=1)
-_MOST_DAGS = 8
+_MAX_DAGS = 8
 _Run = dict[str, Any]
 
 
@@ -178,7 +178,7 @@ def _own_dags(means: ExecutionContext) -> list[str]:
     """
     parts = means.order.name.split(".") if means.values["kind"] == "run" else []
     names = [".".join(parts[first:]) for first in range(1, len(parts))]
-    return [name for name in names if re.fullmatch(r"\w[\w.-]*", name)][:_MOST_DAGS]
+    return [name for name in names if re.fullmatch(r"\w[\w.-]*", name)][:_MAX_DAGS]
 
 
 def _missed_slot(means: ExecutionContext) -> datetime | None:

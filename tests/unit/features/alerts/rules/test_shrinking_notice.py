@@ -52,7 +52,7 @@ def test_the_notice_shrinks_and_ends_also_after_a_restart(case):
     case.restart()
     assert listed(case, a=0) == [(["b"], "warning")]
     assert listed(case, b=0) == []
-    assert [word for word, _ in case.servers["webhook"].told] == ["opened", "resolved"]
+    assert [word for word, _ in case.servers["webhook"].notifications] == ["opened", "resolved"]
 
 
 def test_the_listed_contract_belongs_to_the_run_that_the_notice_shows(case):
