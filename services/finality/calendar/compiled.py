@@ -87,7 +87,8 @@ class Schedule:
             for slot in self.times(after):
                 end = self._days_off.end_of(slot)
                 if end is not None:
-                    after, skipped = max(end - 1, slot), skipped + 1
+                    after = max(end - 1, slot)
+                    skipped = skipped + 1
                     break
                 skipped = 0
                 yield slot

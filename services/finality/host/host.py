@@ -152,7 +152,9 @@ class Host:
         """Log the failure. In text format, only the component is named, because the command's last line gives the
         cause.
         """
-        code, write = getattr(error, "exit_code", 1), runner.log.write  # A stuck thread may hold the log's lock.
+        # A stuck thread may hold the log's lock.
+        code = getattr(error, "exit_code", 1)
+        write = runner.log.write
         if self._form == "json":
             text = str(error) if isinstance(error, FinalityError) else f"unexpected {type(error).__name__}"
             write("error", "failed", text, {"exit_code": code})

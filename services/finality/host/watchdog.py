@@ -30,7 +30,9 @@ __all__ = ["TIMEOUT_S", "Watchdog"]
 TIMEOUT_S = 60.0
 _TICK_S = 0.5
 # During a write to the job index, a step's time counts from the start of its latest statement.
-_INTERRUPT, _RESTART = 1.5, 2.0  # Multiples of the step's time limit.
+# Multiples of the step's time limit.
+_INTERRUPT = 1.5
+_RESTART = 2.0
 _FIRST_STEP = 10  # The first step may load a saved state.
 _MAX_DOUBLINGS = 4  # Interruptions raise a step's limit to at most 16 times the timeout.
 _CLOSING_S = 30.0
@@ -101,7 +103,8 @@ class Watchdog:
             age_s = runner.pulse.age_s
             is_watched = timeout_s > 0 and runner.phase in (Phase.STEPPING, Phase.CLOSING)
             if not is_watched or age_s < watch.stuck_s:
-                watch.stuck_s, watch.stage = 0.0, 0
+                watch.stuck_s = 0.0
+                watch.stage = 0
                 runner.stage.stuck_s = 0.0
                 continue
             watch.stuck_s = min(watch.stuck_s + _TICK_S, age_s)

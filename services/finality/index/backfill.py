@@ -55,10 +55,13 @@ class Backfill:
         past: list[Change] = []
         requests: list[Change] = []
         ended: dict[Ended, Achieved] = {}
-        tip, offset, count = self._place.tip, self._place.offset, 0
+        tip = self._place.tip
+        offset = self._place.offset
+        count = 0
         while records and self._place.tip.index - tip.index < _ENTRIES:
             record = records.pop()
-            offset, count = record.offset, count + 1
+            offset = record.offset
+            count = count + 1
             entries = leads_to(record, tip.stream, tip.index, tip.chain)
             if entries:
                 tip = replace(tip, index=entries[0].number - 1, chain=entries[0].previous)
@@ -85,13 +88,16 @@ class Backfill:
 
     def _first_time(self) -> int:
         """The time of the record at the position, which is the oldest one once the backfill has finished."""
-        site, offset = self._site, self._place.offset
+        site = self._site
+        offset = self._place.offset
         records = read_to_end(site.kafka, site.names.topic("log"), self._partition, offset, upto=offset + 1)
         return max((record.timestamp for record in records), default=0)
 
     def _fetch(self) -> list[Record]:
         """The records just before the position, or none at the start of the retained log."""
-        site, partition, end = self._site, self._partition, self._place.offset
+        site = self._site
+        partition = self._partition
+        end = self._place.offset
         topic = site.names.topic("log")
         begin = max(start_offsets(site.kafka, topic, (partition,))[partition], end - self._count)
         try:

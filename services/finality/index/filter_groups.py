@@ -54,7 +54,8 @@ def kind_where(query: JobQuery) -> Where:
     equal = {name: value for name in ("tenant", "source", "contract") if (value := getattr(query, name))}
     if query.outcome:
         equal["outcome"] = "" if query.outcome == OPEN else query.outcome
-    conditions, values = ["jobs > 0", *(f"{name} = ?" for name in equal)], list(equal.values())
+    conditions = ["jobs > 0", *(f"{name} = ?" for name in equal)]
+    values = list(equal.values())
     if query.tenants is not None:
         conditions.append(f"tenant in ({placeholders(query.tenants)})")
         values += sorted(query.tenants)
@@ -80,7 +81,8 @@ def count_by_outcome(base: Database, query: JobQuery) -> Counter[str]:
         return Counter(dict(base.execute(sql, kinds.values).fetchall()))
     since = -_LATEST if query.since is None else query.since
     until = _LATEST if query.until is None else query.until
-    first, last = max(1, -(-since // HOUR)), until // HOUR
+    first = max(1, -(-since // HOUR))
+    last = until // HOUR
     spans: list[tuple[int, int]] = [(since, until)]
     found: Counter[str] = Counter()
     if first < last and query == JobQuery(query.tenants, since=query.since, until=query.until, order=query.order):

@@ -57,7 +57,8 @@ def find_runs(base: Database, query: RunQuery) -> list[tuple[int, str]]:
         values += query.outcomes
     if query.labels:
         tagged = base.with_tags([tag_of(label) for label in query.labels])
-        tables, where = tagged.tables, f"{where} and {tagged.condition}"
+        tables = tagged.tables
+        where = f"{where} and {tagged.condition}"
         values += tagged.values
     order = "at desc, key desc" if query.newest_first else "at, key"
     sql = f"select jobs.id, key from {tables} where {where} and at between ? and ? order by {order} limit ?"

@@ -107,7 +107,9 @@ class JobBatch:
         if (job := self.get(run.job)) is None:
             self._last_id += 1
             job = self._jobs[run.job] = Job(self._last_id, place, run, entry)
-        job.run, job.place, job.entry = run, place, entry
+        job.run = run
+        job.place = place
+        job.entry = entry
         self._changed[job.id] = job
         if run.uncounted:
             job.is_irregular = True
@@ -116,7 +118,8 @@ class JobBatch:
 
     def keep_as_past(self, job: Job) -> None:
         """Save the job's current entry in the table `past` before it is replaced, because reports need it."""
-        run, entry = job.run, job.entry
+        run = job.run
+        entry = job.entry
         job.is_irregular = True
         self._past.append((job.id, entry.number, period_time(run), job.place, entry.entry, encode_inherited(run)))
 
@@ -234,7 +237,8 @@ def _ids(
     base: Database, table: str, columns: str, keys: Collection[_Key], extra: str, extra_of: Callable[[_Key], object]
 ) -> dict[_Key, int]:
     """Return the IDs of the rows with these values in `columns`. Missing rows are created, with a value for `extra`."""
-    names, ordered = columns.split(", "), sorted(keys)
+    names = columns.split(", ")
+    ordered = sorted(keys)
     sql = f"select id from {table} where {' and '.join(f'{name} = ?' for name in names)}"
     results = zip(ordered, base.execute_each(sql, ordered), strict=True)
     ids = {key: row[0] for key, found in results if (row := found.fetchone())}

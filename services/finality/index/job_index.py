@@ -127,7 +127,8 @@ class JobIndex:
     def step(self) -> int:
         """Index a few log records and return their number. Raises `DependencyError` while Kafka is unreachable."""
         with self._lock:
-            running, is_mine = self._running or Future(), self._running is None
+            running = self._running or Future()
+            is_mine = self._running is None
             self._running = running
         if not is_mine:
             return running.result()
@@ -275,7 +276,8 @@ class JobIndex:
 
     def _publish_progress(self, follower: LogFollower, count: int) -> None:
         """Update the progress that other threads read. `count` records were indexed since the last call."""
-        behind, backlog = follower.behind(), self._backlog
+        behind = follower.behind()
+        backlog = self._backlog
         backlog.update(count, behind, follower.entries_behind())
         is_far_behind = backlog.is_far or follower.is_holding
         self._progress = _Progress(follower.leads(), behind, follower.heard_s(), follower.rows, is_far_behind)
@@ -295,14 +297,16 @@ class JobIndex:
             if fault.name != "RETENTION_OVERTOOK":
                 raise
             raise Retry(f"the job index needs a saved state to start from: {fault.detail}") from None
-        self._looked, self._has_opened = self._now_s(), True
+        self._looked = self._now_s()
+        self._has_opened = True
         return self._follower
 
     def _restart(self) -> None:
         if self._follower is not None:
             self._follower.close()
         self._follower, self._progress, self._started = None, _Progress(), []
-        self._backlog, self.jobs.catching_up = Backlog(), CATCHING_UP
+        self._backlog = Backlog()
+        self.jobs.catching_up = CATCHING_UP
 
     def _has_moved(self) -> bool:
         """Whether the site now uses other topics than the ones being read."""

@@ -13,7 +13,9 @@ __all__ = ["CURSOR", "DUE", "MISS", "OPEN", "RERUNS", "Cursor", "JobQuery", "dec
 
 OPEN = "OPEN"  # the outcome filter for jobs without an outcome
 RERUNS = "(rerun)"  # replaces the contract in the `Kind` of a rerun; no contract can have this name
-DUE, MISS = 1, 2  # The flags of a `Kind`: its jobs are open with an overdue requirement, or they are misses.
+# The flags of a `Kind`: its jobs are open with an overdue requirement, or they are misses.
+DUE = 1
+MISS = 2
 _ENCODED = re.compile(r"%[0-9A-Fa-f]{2}")
 _IN_KEYS = "-._~:@!$'()*+,;=/"
 CURSOR = "^[0-7][0-9a-f]{15}-[0-9a-f]{1,12}$"

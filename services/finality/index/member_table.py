@@ -192,7 +192,8 @@ def _aged(base: Database, series: int, rows: Sequence[MemberRow]) -> set[str]:
     if not rows or rows[0].at - min(row.started or row.at for row in rows) < SILENCE:
         return set()
     activity = Activity.of(partial(_latest_start, base, series), rows[0].at)
-    ran, aged = _Overlaps([row for row in rows if row.started]), set()
+    ran = _Overlaps([row for row in rows if row.started])
+    aged = set()
     for row in rows:
         owners = [row] if row.started else list(ran.of(row)) or [row]
         is_silent = all(activity.has_aged(owner.started or owner.at, owner.until) for owner in owners)

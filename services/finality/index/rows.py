@@ -71,7 +71,8 @@ def read_rows(base: Database, found: Iterable[Sequence[Any]]) -> list[Row]:
     """Convert the result of a query for `COLUMNS` to rows, decompressed and redacted."""
     rows = []
     for values in found:
-        entry, inherited = unpack(base, values[4]), intact(values[12])
+        entry = unpack(base, values[4])
+        inherited = intact(values[12])
         if base.hidden:
             entry, inherited = hide_entry(base.hidden, entry, inherited)
         rows.append(Row._make((*values[:4], entry, *values[5:12], inherited)))

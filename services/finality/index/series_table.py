@@ -59,7 +59,9 @@ def rank_of_state(state: RunState) -> int:
 def refresh_series(base: Database, members: Collection[tuple[int, str]]) -> None:
     """Compute the status of these members and their series again, and delete the series that have no runs left."""
     refresh_members(base, sorted(members))
-    ids, statuses, empty = sorted({series for series, _ in members}), [], []
+    ids = sorted({series for series, _ in members})
+    statuses = []
+    empty = []
     for series, rows in zip(ids, current_members_of_each(base, ids), strict=True):
         if (worst := min(rows, key=lambda row: rank_of_state(row.state), default=None)) is None:
             empty.append((series,))

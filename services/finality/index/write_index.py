@@ -95,7 +95,8 @@ class IndexWriter:
         is_held: Callable[[int, int], bool] = lambda partition, time_ns: False,
     ) -> None:
         self._is_held = is_held
-        self._base, self._split_of = connection, split_of
+        self._base = connection
+        self._split_of = split_of
         self._contract_of: ContractOf = (
             split_of.contract if isinstance(split_of, _ContractLookup) else lambda version: None
         )
@@ -134,7 +135,8 @@ class IndexWriter:
 
     def forget(self, partition: int) -> None:
         """Delete a partition's data. Its position is deleted first, so that an interrupted call is repeated."""
-        base, sql = self._base, "select key from entries cross join jobs using (id) where partition = ? order by number"
+        base = self._base
+        sql = "select key from entries cross join jobs using (id) where partition = ? order by number"
         while True:
             with base.writing():
                 base.execute("delete from marks where partition = ?", (partition,))
@@ -318,7 +320,8 @@ class _Classifier:
         self._new_reruns: set[str] = set()
 
     def put(self, change: Change, entry: Entry, split_of: SplitOf) -> None:
-        batch, run = self.batch, change.run
+        batch = self.batch
+        run = change.run
         if (known := batch.get(run.job)) is not None:
             before = known.run
             before.certified_ms = changed_ms(known.place)

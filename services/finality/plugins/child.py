@@ -45,7 +45,8 @@ class _Child:
             return {"result": "failed", "text": f"{type(error).__name__} at {place}: {error}"[:_TEXT]}
 
     def _check(self, name: str, kind: str, settings: dict[str, Any]) -> None:
-        group, base = f"finality.{kind}s", _BASES[kind]
+        group = f"finality.{kind}s"
+        base = _BASES[kind]
         found = entry_points(group=group)
         if name not in found.names:
             installed = ", ".join(sorted(found.names)) or "none"
@@ -102,7 +103,8 @@ def _nanoseconds(name: str, moment: datetime | None) -> str:
 
 def main() -> None:
     """Serve requests. What the plugin prints goes to standard error, and it cannot read the requests."""
-    requests, replies = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
+    requests = os.fdopen(os.dup(0), "rb")
+    replies = os.fdopen(os.dup(1), "wb")
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     os.dup2(2, 1)
     faulthandler.register(signal.SIGUSR1, replies)

@@ -93,7 +93,8 @@ class ManagedPlugin:
     def metrics(self) -> list[MetricSample]:
         """The metrics. The plugin's own numbers are added up over its processes."""
         with self._lock:
-            calls, running = dict(self.calls), list(self._running)
+            calls = dict(self.calls)
+            running = list(self._running)
         own: dict[str, float] = {}
         for name, value in (item for process in running for item in process.metrics.items()):
             own[name] = own.get(name, 0) + value

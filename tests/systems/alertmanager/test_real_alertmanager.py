@@ -80,7 +80,8 @@ def test_an_incident_gives_alertmanager_a_mail_server_and_a_webhook_one_opening_
         )
         day.bad_morning()
         until(lambda: pager.received, "the opening")
-        assert (len(day.case.servers["webhook"].bodies), len(mail.handler.messages)) == (2, 2), "the first hour"
+        assert len(day.case.servers["webhook"].bodies) == 2, "the first hour"
+        assert len(mail.handler.messages) == 2, "the first hour"
         day.good_morning()
         until(lambda: b'"resolved"' in pager.received[-1].body, "the recovery")
         hooks = [body["type"].rpartition(".")[2] for body in day.case.servers["webhook"].bodies]

@@ -20,7 +20,8 @@ MODEL = "select {{ 1 if env_var('DBT_ENV_CUSTOM_ENV_FINALITY_ORDER', '') else 'n
 
 
 def test_a_retry_is_the_next_attempt_within_one_budget(serve, stack1, tmp_path: Path) -> None:
-    project, program = tmp_path / "shop", str(programs_of("dbt") / "dbt")
+    project = tmp_path / "shop"
+    program = str(programs_of("dbt") / "dbt")
     shutil.copytree(ROOT / "tests" / "producers" / "shop", project)
     log = project / "logs" / "dbt.log"
     log.parent.mkdir()

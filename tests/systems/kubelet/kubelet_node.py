@@ -31,8 +31,11 @@ from support.workloads.network import inside_network
 from systems.kubelet.node_images import BUSYBOX, run, write_images
 from systems.kubelet.service_network import ServiceNetwork
 
-NODE, BRIDGE, API = "node-1", "10.244.0.1", "10.96.0.1"
-KAFKA, REDIS = f"{BRIDGE}:9092", f"{BRIDGE}:9093"
+NODE = "node-1"
+BRIDGE = "10.244.0.1"
+API = "10.96.0.1"
+KAFKA = f"{BRIDGE}:9092"
+REDIS = f"{BRIDGE}:9093"
 _PREFIX = "finality-node-"
 _CGROUPS = Path("/sys/fs/cgroup")
 _PACKAGES = {

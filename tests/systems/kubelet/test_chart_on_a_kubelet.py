@@ -30,7 +30,8 @@ FOR_EVER = "trap 'exit 143' TERM; sleep 1000 & wait"
 def manual_steps():
     """The commands under "Steps", with this cluster's addresses. A here-document belongs to its command."""
     (block,) = [block for block in blocks("operate/HELM.md") if block.heading == "Steps"]
-    lines, commands = iter(block.lines), []
+    lines = iter(block.lines)
+    commands = []
     for line in lines:
         document = [*iter(lines.__next__, "END"), "END"] if line.endswith("<<END") else []
         commands.append("\n".join([line, *document]).replace("kafka:9092", KAFKA).replace("redis:6379", REDIS))
@@ -51,7 +52,8 @@ class Release:
     """What a user has after the manual's steps. printed: the output of each step."""
 
     def __init__(self, cluster, forwards):
-        self.cluster, self._forwards = cluster, forwards
+        self.cluster = cluster
+        self._forwards = forwards
         *commands, self._forward = manual_steps()
         self.printed = [shell(cluster, command) for command in commands]
         self.token = self.printed[-1].strip()
@@ -157,7 +159,8 @@ def test_an_upgrade_from_the_released_chart_keeps_the_site_and_its_data(node):
 
 @shows_working("voter", "ingest", "kubernetes")
 def test_each_way_to_end_gives_its_outcome_cause_and_node(release):
-    cluster, space = release.cluster, release.namespace("endings")
+    cluster = release.cluster
+    space = release.namespace("endings")
     broken = resource(space, "broken", ONCE | {"expect": {"cron": "99 5 * * *"}})
     assert "not a valid schedule" in cluster.kubectl("apply", "-f", "-", given=broken, code=1)
     indexed = {"completions": 2, "parallelism": 2, "completionMode": "Indexed"}
@@ -238,7 +241,8 @@ def test_a_run_that_never_starts_is_missed_unless_its_cron_job_is_suspended(rele
 def test_an_action_reruns_a_failed_job_with_only_the_charts_permissions(acting):
     """The contract is applied while no voter leads, as can happen just after an upgrade. A Job that began then would
     overtake the contract and never be rerun, so the resource must not be reported as applied."""
-    cluster, space = acting.cluster, "reruns"
+    cluster = acting.cluster
+    space = "reruns"
     rule = {"on": "VIOLATED", "action": "again", "budget": 1, "backoff": "0s", "expires": "10m"}
     shell(cluster, "kubectl scale statefulset/finality-voter --replicas 0")
     until(lambda: not shell(cluster, "kubectl get pods -l app.kubernetes.io/component=voter -o name"), "no voters")
@@ -258,8 +262,11 @@ def test_an_action_reruns_a_failed_job_with_only_the_charts_permissions(acting):
 @pytest.mark.parametrize("count", [20, pytest.param(500, marks=pytest.mark.chaos)])
 def test_jobs_with_a_ttl_of_zero_outlast_a_killed_collector_and_a_restart_of_the_api_server(acting, count):
     """Half of the Jobs end while the collector runs, is killed and restarts, and the others while it stays away."""
-    cluster, space, names = acting.cluster, acting.namespace(f"ttl-{count}"), [f"j{number}" for number in range(count)]
-    collector, timeout_s = "-l app.kubernetes.io/component=kubernetes", 90 + 3 * count
+    cluster = acting.cluster
+    space = acting.namespace(f"ttl-{count}")
+    names = [f"j{number}" for number in range(count)]
+    collector = "-l app.kubernetes.io/component=kubernetes"
+    timeout_s = 90 + 3 * count
     for number, name in enumerate(names):
         acting.run(space, name, f"exit {number % 2}", ttlSecondsAfterFinished=0, suspend=True)
 
@@ -287,7 +294,8 @@ def test_jobs_with_a_ttl_of_zero_outlast_a_killed_collector_and_a_restart_of_the
 
 @shows_working("test", "release")
 def test_the_release_passes_its_test_and_uninstalling_leaves_nothing_stuck(acting):
-    cluster, space = acting.cluster, acting.namespace("left")
+    cluster = acting.cluster
+    space = acting.namespace("left")
     assert "Succeeded" in shell(cluster, "helm test finality --logs")
     acting.run(space, "open", FOR_EVER)
     until(lambda: acting.jobs(space)[0]["metadata"].get("finalizers"), "the finalizer")

@@ -16,7 +16,8 @@ from support.workloads.deployed_site import DeployedSite, OutsideSystems, settin
 from systems.kubelet.kubelet_node import BRIDGE, NODE, running_node, running_servers, shell
 from systems.kubelet.node_images import SCHEDULER
 
-PORTS, OUTSIDE = {"primary": 9092, "dr": 9192}, 8000
+PORTS = {"primary": 9092, "dr": 9192}
+OUTSIDE = 8000
 SITES = "".join(
     f'[sites.{site}]\nvoters = ["r0"]\nkafka = {{"bootstrap.servers" = "{BRIDGE}:{port}"}}\n'
     f'redis = {{url = "redis://{BRIDGE}:{port + 1}/0"}}\n'
@@ -51,7 +52,8 @@ class Release:
     """The release `finality` in a namespace. notes: what Helm printed when it was installed."""
 
     def __init__(self, cluster, namespace, values):
-        self.cluster, self.namespace = cluster, namespace
+        self.cluster = cluster
+        self.namespace = namespace
         self.notes = self.helm("install", values)
 
     def helm(self, verb, values):
@@ -127,7 +129,8 @@ def outside(node):
 def standby(node, site):
     """The second site keeps its job index in PostgreSQL."""
     with closing(Postgres(BRIDGE)) as database:
-        url, password = database.url, database.password
+        url = database.url
+        password = database.password
         node.kubectl(
             "create", "secret", "generic", "index", "-n", node.namespace("dr"), f"--from-literal=word={password}"
         )
@@ -188,7 +191,8 @@ def test_the_placer_binds_a_pod(release, site):
     release.run("placed", "true", schedulerName="finality")
     site.job("placed", phase="SUCCEEDED")
     decisions = site.wait(lambda: site.request("GET", "placements"), "the placer's decision")
-    assert (decisions[0]["result"], decisions[0]["node"]) == ("bound", NODE)
+    assert decisions[0]["result"] == "bound"
+    assert decisions[0]["node"] == NODE
     site.wait(lambda: site.request("GET", "claims") is not None, "the API to reach the placer")
 
 

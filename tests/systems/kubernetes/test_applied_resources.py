@@ -47,7 +47,8 @@ def contracts(config):
 
 
 def test_resources_become_contracts_and_sources_of_their_namespaces_tenant(cluster, serve, stack1, tmp_path):
-    ours, theirs = cluster.namespace("ours"), cluster.namespace("theirs")
+    ours = cluster.namespace("ours")
+    theirs = cluster.namespace("theirs")
     (port,), (cert, key) = choose_ports(1), cluster.authority.issue("webhook")
     more = f'tenants = {{ours = "acme"}}\nwebhook_listen = "127.0.0.1:{port}"\n'
     more += f'webhook_cert = "{cert}"\nwebhook_key = "{key}"\n'

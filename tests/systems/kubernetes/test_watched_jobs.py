@@ -94,7 +94,8 @@ def test_no_job_with_a_ttl_of_zero_is_lost_to_kills_and_a_restart_of_the_api_ser
     site = serve(config, "--only", "ingest,reconciler,api")
     site.runs("ingest", "reconciler", "api")
     apply_contract(config, space)
-    names, jobs = [f"j{number}" for number in range(500)], f"/apis/batch/v1/namespaces/{space}/jobs"
+    names = [f"j{number}" for number in range(500)]
+    jobs = f"/apis/batch/v1/namespaces/{space}/jobs"
     started = []
 
     def start():

@@ -22,7 +22,8 @@ def create_job(cluster, namespace, name, **spec):
 
 def jobs_of(site, tenant):
     """The rows of the API's list, by name."""
-    found, after = {}, ""
+    found = {}
+    after = ""
     while (page := site.get(f"jobs?tenant={tenant}&limit=1000{after}")) is not None:
         found |= {row["display_name"]: row for row in page["jobs"]}
         if not page["next"]:

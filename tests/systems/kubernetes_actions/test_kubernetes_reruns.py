@@ -38,7 +38,8 @@ class Space:
     """A namespace, and an account that has only the permissions that the manual lists."""
 
     def __init__(self, cluster: Cluster, name: str, folder: Path) -> None:
-        self.cluster, self.name = cluster, cluster.namespace(name)
+        self.cluster = cluster
+        self.name = cluster.namespace(name)
         self.jobs = f"/apis/batch/v1/namespaces/{name}/jobs"
         cluster.kubectl("-n", name, "create", "role", "rerun", "--verb=get,create", "--resource=jobs")
         cluster.kubectl("-n", name, "create", "rolebinding", "r", "--role=rerun", f"--serviceaccount={name}:default")
@@ -92,7 +93,8 @@ def test_a_copy_is_the_next_attempt_within_one_budget(serve, stack1, cluster: Cl
         values = ("--set", "name=hopeless", "--set", f"labels.namespace={space.name}")
         assert "dry run" in site.command("actions", "try", "copy", "--job", hopeless, *values, "--json")
         tried = finality("--config", site.config, "actions", "try", "misspelt", "--job", hopeless, folder=tmp_path)
-        assert (tried.code, "backofLimit" in tried.err) == (1, True), tried
+        assert tried.code == 1, tried
+        assert "backofLimit" in tried.err, tried
         assert len(space.reruns()) == 3
 
 
@@ -106,12 +108,15 @@ def test_an_operator_reruns_a_job_and_another_approves(serve, stack1, cluster: C
         site.wait_for_outcome(job, "VIOLATED", 1)
         site.command("jobs", "rerun", job)
         (request,) = until(lambda: site.requests(job), "the request")
-        assert (request["state"], space.reruns()) == ("awaiting approval", [])
+        assert request["state"] == "awaiting approval"
+        assert space.reruns() == []
         site.command("actions", "approve", request["id"], "--owner", "on-call")
         space.end(0)
         site.wait_for_outcome(job, "SATISFIED", 2)
         (request,) = site.requests(job)
-        assert (request["state"], request["approval"]["by"], len(space.reruns())) == ("done", "on-call", 1)
+        assert request["state"] == "done"
+        assert request["approval"]["by"] == "on-call"
+        assert len(space.reruns()) == 1
 
 
 def test_crashes_and_a_failover_add_no_rerun(serve, stack1, cluster: Cluster, tmp_path: Path) -> None:
@@ -156,10 +161,8 @@ def test_a_deployment_is_restarted_once_and_not_by_a_dry_run(cluster: Cluster, t
         cluster.kubectl("-n", space.name, "create", *words.split())
     action = action_of(f"kubernetes: {json.dumps({**space.access, 'restart': {'deployment': 'api'}})}")
     order = Order("rerun", 1, ("c", "v"), "1", "ab" * 16, "a/b/c/d/e", "1", labels={"namespace": space.name})
-    options, deployment = (
-        ActionOptions(targets=(cluster.url,)),
-        f"/apis/apps/v1/namespaces/{space.name}/deployments/api",
-    )
+    options = ActionOptions(targets=(cluster.url,))
+    deployment = f"/apis/apps/v1/namespaces/{space.name}/deployments/api"
     for is_rehearsal, generation in ((True, 1), (False, 2), (False, 2)):
         until(
             lambda dry=is_rehearsal: carry_out(action, ExecutionContext(options, action.spec, order, dry)).ok,

@@ -27,7 +27,9 @@ class PlacedSites:
     """One configuration. All its sites use the same port for their placers, so only one placer runs at a time."""
 
     def __init__(self, serve, stack, folder):
-        self._serve, self._stack, self.folder = serve, stack, folder
+        self._serve = serve
+        self._stack = stack
+        self.folder = folder
         (self.port,) = choose_ports(1)
         self.http = httpx.Client(trust_env=False, timeout=60, limits=httpx.Limits(max_connections=None))
         self._placers = []

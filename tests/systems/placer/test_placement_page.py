@@ -19,7 +19,8 @@ from support.web.visits import visited
 
 
 def test_the_dashboard_shows_quota_against_use_and_each_decision(tmp_path):
-    notes, noted = Notes(), NoteStore()
+    notes = Notes()
+    noted = NoteStore()
 
     def say(kind, ident, says, ends):
         notes.put_note(note_key(kind, ident), says, time.time_ns(), ends)

@@ -60,8 +60,11 @@ spec: {scope: ["namespace:spot"], actions: [{type: preemptible_fallback, timeout
 
 class Scene:
     def __init__(self, cluster, placed, daemons):
-        self.cluster, self.placed, self._daemons = cluster, placed, daemons
-        folder, own = placed.folder, cluster.namespace("finality")
+        self.cluster = cluster
+        self.placed = placed
+        self._daemons = daemons
+        folder = placed.folder
+        own = cluster.namespace("finality")
         (folder / "values.json").write_text(json.dumps(VALUES))
         helm = [conda_programs("kubernetes-helm", "4.2") / "helm", f"--kubeconfig={cluster.kubeconfig}", "-n", own]
         command = [*helm, "install", "f", ROOT / "deploy" / "helm", "-f", folder / "values.json"]
@@ -122,7 +125,8 @@ class Scene:
         job = {"metadata": {"generateName": "model-"}, "spec": {"backoffLimit": 0, "template": template}}
         made = self.cluster.request("POST", "/apis/batch/v1/namespaces/train/jobs", job)["metadata"]
         (pod,) = self.cluster.open_pods("train", made["name"])
-        node, key = self.node_of("train", pod["metadata"]["name"]), f"train/kubernetes/default/job/{made['uid']}"
+        node = self.node_of("train", pod["metadata"]["name"])
+        key = f"train/kubernetes/default/job/{made['uid']}"
         self.cluster.end_pod(pod, code)
         until(
             lambda: self.placed.request("GET", f"jobs/{key}/contract-state").json().get("outcome"),
@@ -144,7 +148,8 @@ def scene(cluster, placed):
 
 
 def annotations_steer(scene):
-    notes, now = SharedNotes({"primary": scene.placed.kafka()}, scene.placed.names), time.time_ns()
+    notes = SharedNotes({"primary": scene.placed.kafka()}, scene.placed.names)
+    now = time.time_ns()
     for name, hours, drift in (("node-12", 9, 0.05), ("node-13", 2, 0.05), ("node-15", 9, 0.4)):
         seconds = hours * 3_600
         report = NodeReport(node=name, at=now // 10**6, stable_seconds=60, mean_stable_seconds=seconds, cpu_drift=drift)
@@ -235,7 +240,9 @@ def test_evidence_policies_and_quotas_steer_pods_and_the_scheduler_survives_the_
     a_failing_node_is_avoided_and_tried_again(scene)
     assert scene.node_of("spot", "patient") == "node-10"
     counts = {row["result"]: value for row, value in placer.metric("finality_placer_decisions_total")}
-    assert (counts["bound"], counts["unbound"], placed.claims()) == (22, 0, {})
+    assert counts["bound"] == 22
+    assert counts["unbound"] == 0
+    assert placed.claims() == {}
     nothing_is_evicted_for_a_pod_that_the_placer_would_refuse(scene)
 
     placer.process.kill()

@@ -16,7 +16,8 @@ from support.workloads.deployed_site import DeployedSite, OutsideSystems, settin
 from support.workloads.network import inside_network
 
 SECRETS = ROOT / ".finality" / "secured"
-SECURED, OUTSIDE = "deploy/compose/secured/compose.yaml", "tests/systems/profiles/outside.yaml"
+SECURED = "deploy/compose/secured/compose.yaml"
+OUTSIDE = "tests/systems/profiles/outside.yaml"
 TARGET = "http://scheduler:8080"  # The example action calls it.
 RERUN = {"on": "VIOLATED", "action": "rerun", "budget": 1, "backoff": "0s", "expires": "10m"}
 CONTRACT = {"apiVersion": "finality.dev/v1alpha1", "kind": "StatefulJob", "metadata": {"name": "again"}}
@@ -34,7 +35,8 @@ class Setup(Project):
     """One of the two setups, with a copy of the shipped settings to which the tests add theirs."""
 
     def __init__(self, engine, folder, is_secured):
-        self.is_secured, self.settings = is_secured, folder / "finality.toml"
+        self.is_secured = is_secured
+        self.settings = folder / "finality.toml"
         files, config = ((OUTSIDE, SECURED), SECRETS / "host.toml") if is_secured else ((OUTSIDE,), HOST)
         super().__init__(engine, *files, config=config, COMPOSE_SETTINGS=str(self.settings), PARTITIONS="2")
         shipped = (ROOT / "deploy/compose/finality.toml").read_text()

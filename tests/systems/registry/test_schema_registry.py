@@ -92,10 +92,13 @@ def test_each_job_counts_once_despite_kills_new_versions_and_a_forced_failover(r
     topic = other.create(f"jobs-{fresh_name()}", 3, {})
     more = f'[topics.allow]\nacme = ["events:jobs-*"]\n[topics.clusters.events]\n"bootstrap.servers" = "{servers}"\n'
     config = write_config(tmp_path, stack1, ("primary", "dr"), more + registry_table(registry.port))
-    primary, dr = serve(config, "--only", "reconciler,api"), serve(config, site="dr")
+    primary = serve(config, "--only", "reconciler,api")
+    dr = serve(config, site="dr")
     primary.runs("reconciler", "api")
     dr.runs("copier", "standby", "projector", "api", "validator")
-    spec, drawn, sent = f"topics: [{topic}], cluster: events, format: avro", random.Random(37), 0
+    spec = f"topics: [{topic}], cluster: events, format: avro"
+    drawn = random.Random(37)
+    sent = 0
 
     def send(form):
         nonlocal sent

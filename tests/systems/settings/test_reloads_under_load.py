@@ -61,7 +61,8 @@ def test_bad_reloads_keep_the_last_good_settings_and_lose_no_event_or_alert(site
     served.runs("ingest", "reconciler", "projector", "api", "validator")
     contracts(site, [f"c{number}" for number in range(8)])
     site.begin_load()
-    failing, records = (f"c{number}" for number in count()), count()
+    failing = (f"c{number}" for number in count())
+    records = count()
 
     def through_the_plugin():
         ident = str(next(records))
@@ -79,7 +80,8 @@ def test_bad_reloads_keep_the_last_good_settings_and_lose_no_event_or_alert(site
     assert "finality.toml:2: not valid TOML" in bad("[reload\n", "rejected")
     site.login = site.secured.login("a", "wrong-kafka-password")
     assert "check user, password" in bad(good, "rejected")
-    site.login, site.redis_password = site.secured.login("a"), "wrong-redis-password"
+    site.login = site.secured.login("a")
+    site.redis_password = "wrong-redis-password"
     assert "password" in bad(good, "rejected")
     site.redis_password = "first-password"
     broken = QUICK + receiver + plugin("troubled-source", "source", start="raise", token="plugin-token")
@@ -90,7 +92,8 @@ def test_bad_reloads_keep_the_last_good_settings_and_lose_no_event_or_alert(site
     assert "plugin troubled-source: RuntimeError" in bad(broken, "rolled_back")
     until(lambda: len(pager.open) == 5, lambda: f"five alerts: {pager.notifications}")
 
-    site.files["oncall.key"], sent = "wrong-receiver-key", []
+    site.files["oncall.key"] = "wrong-receiver-key"
+    sent = []
 
     def one_alert_with_the_new_key(before=rebuilt(served, "validator")):  # noqa: B008
         if rebuilt(served, "validator") > before and not sent:
@@ -116,7 +119,8 @@ def test_bad_reloads_keep_the_last_good_settings_and_lose_no_event_or_alert(site
 
 def check_the_trail(site, shown):
     trail = site.command("audit", "--kind", "setting", "--json").out
-    assert (trail.count('"rejected: '), trail.count('"rolled back: ')) == (4, 2)
+    assert trail.count('"rejected: ') == 4
+    assert trail.count('"rolled back: ') == 2
     assert "sites.primary.kafka.sasl.password" in trail
     for secret in (KEY, "wrong-kafka", "wrong-redis", "wrong-receiver", "first-password", "plugin-token", "a-secret"):
         assert secret not in trail + shown
@@ -199,7 +203,8 @@ def test_rotated_passwords_replace_every_connection(site):
     served.runs("ingest", "reconciler", "projector", "api", "validator")
     site.begin_load()
     site.redis.admin().execute_command("ACL", "SETUSER", "site", ">second-password")
-    site.login, site.redis_password = site.secured.login("b"), "second-password"
+    site.login = site.secured.login("b")
+    site.redis_password = "second-password"
     sizes = []
 
     def post(numbers=count()):  # noqa: B008

@@ -64,7 +64,8 @@ class Trail:
         """
 
         def write(notes: Notes) -> None:
-            known, now = _IN_USE.get(notes, self._name, time.time_ns()), _shared(settings)
+            known = _IN_USE.get(notes, self._name, time.time_ns())
+            now = _shared(settings)
             if known is not None and known.settings != now:
                 record_change(notes, "setting", self._name, known.settings, now, by=self._by, comment="started")
             self._remember(notes, settings)
@@ -91,7 +92,8 @@ class Trail:
                 followed.settle(_SETTLE_S)
 
     def _remember(self, notes: Notes, settings: Flat) -> None:
-        now, in_use = time.time_ns(), _InUse(_shared(settings))
+        now = time.time_ns()
+        in_use = _InUse(_shared(settings))
         if _IN_USE.get(notes, self._name, now) != in_use and len(msgspec.json.encode(in_use)) < _LARGEST:
             _IN_USE.put(notes, self._name, in_use, now)
 

@@ -57,7 +57,8 @@ class Swap:
         """
         runners = self.runners()
         for runner in runners:
-            runner.is_idle, runner.winds_down = False, True
+            runner.is_idle = False
+            runner.winds_down = True
 
         def busy() -> list[str]:
             """A component that waits for a server has nothing in flight, but one that loads its state has."""

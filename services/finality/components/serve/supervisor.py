@@ -81,7 +81,8 @@ class Supervisor:
         self._shared.release()
 
     def _current_role(self) -> Role:
-        epoch, known = self._active.epoch(), self._role
+        epoch = self._active.epoch()
+        known = self._role
         active = epoch.active if epoch is not None else None
         is_fresh = known is not None and (known.is_settled or time.monotonic() - self._checked_at < _RECHECK_S)
         if known is not None and is_fresh and active == self._role_for:

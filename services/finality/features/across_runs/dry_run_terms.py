@@ -91,7 +91,8 @@ class RecordedTerms:
     def _order(self) -> None:
         terms = [one.terms for one in self._contracts.values() if one.terms is not None]
         names = {name for one in terms for row in one.followed_by.values() for name in row.same_labels}
-        self._ordered, self._members = {}, {}
+        self._ordered = {}
+        self._members = {}
         for began, key in sorted((run.began, key) for key, run in self._runs.items() if run.group):
             run = self._runs[key]
             self._members.setdefault((run.tenant, run.group), {}).setdefault(run.member, []).append((began, key))

@@ -62,7 +62,8 @@ def decide(
     `sent` holds results that the fold has not processed yet. `permitted` lists the terms whose series another tenant
     shares with the run's tenant, and is None in a dry run.
     """
-    terms, target = contract.terms, contract.target_phase
+    terms = contract.terms
+    target = contract.target_phase
     if terms is None or not run.basis:
         return Decision()
     zone = contract.expect.zone if contract.expect is not None else "UTC"

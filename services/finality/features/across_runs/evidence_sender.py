@@ -46,7 +46,9 @@ _PAUSE = 10 * _SECOND  # after Kafka has rejected a record
 _REST = 60 * _SECOND  # The sender stops reading ticks when no job has waited for a log time for this long.
 _AT_ONCE = 500
 _MAX_QUEUED = 200_000  # jobs in each queue; when one overflows, all recent jobs are compared again
-_RECENT, _LEAST = 100_000, 20  # finished runs that are compared after a start: in all, and at least of each contract
+# finished runs that are compared after a start: in all, and at least of each contract
+_RECENT = 100_000
+_LEAST = 20
 _READ_EVERY = 2 * _SECOND  # The minimum interval between two reads of the contracts.
 _UNDECIDED = ("", "UNPROVEN")
 _any_job_of = lru_cache(1_000)(default_contract)
@@ -99,13 +101,20 @@ class EvidenceSender:
         silent: SilentRuns | None = None,
     ) -> None:
         self._silent = silent
-        self._registry, self._shares = registry or Registry(Notes(), int), 0
+        self._registry = registry or Registry(Notes(), int)
+        self._shares = 0
         self._has_gap = has_gap
-        self._jobs, self._link, self._clock, self._known_until = jobs, link, clock, known_until
+        self._jobs = jobs
+        self._link = link
+        self._clock = clock
+        self._known_until = known_until
         self._history = StepHistory(IndexedRuns(jobs))
         self._dependents = Dependents(jobs, ())
         self._contracts: dict[tuple[str, str, str], Contract] = {}
-        self._changes, self._read, self._read_at, self._needs_scan = 1, 0, 0, False
+        self._changes = 1
+        self._read = 0
+        self._read_at = 0
+        self._needs_scan = False
         self._changed: deque[StoredRun] = deque()
         self._due = TenantQueue()
         self._scan: Iterator[str] = iter(())
@@ -188,7 +197,8 @@ class EvidenceSender:
         return count
 
     def _follow_contracts(self) -> None:
-        changes, now = self._changes, self._clock.monotonic_ns()
+        changes = self._changes
+        now = self._clock.monotonic_ns()
         if changes != self._read and now >= self._read_at:
             contracts = {(one.tenant, one.name, one.version): one for one in self._link.contracts()}
             self._read, self._read_at = changes, now + _READ_EVERY

@@ -21,7 +21,9 @@ from finality.index.series_members import DAY, PACE_RUNS, Activity, Member, coun
 
 __all__ = ["STILL_OPEN", "HasGap", "WasOpen", "after_finding", "follow_up_finding", "no_gap", "period_start"]
 
-_FEW, _MANY = 20, 1_000  # runs
+# runs
+_FEW = 20
+_MANY = 1_000
 _ARRIVAL_SPREAD = 60 * 10**9
 _PERIODS = {"hour": "%Y%j%H%z", "day": "%Y%j", "week": "%G%V", "month": "%Y%m"}
 _LONGEST = {"hour": "1h", "day": "1d", "week": "7d", "month": "31d"}
@@ -99,10 +101,8 @@ def follow_up_finding(
     if applies != "true" or missing or run.reported_end_ns is None:
         lacking = f"the label {missing[0]}" if missing else "the end of this run"
         return Finding(f"{lacking} is MISSING" if applies == "true" else f"the condition is {applies}", "", "UNKNOWN")
-    due, labels = (
-        run.reported_end_ns + parse_duration(term.within),
-        {name: run.labels[name] for name in term.same_labels},
-    )
+    due = run.reported_end_ns + parse_duration(term.within)
+    labels = {name: run.labels[name] for name in term.same_labels}
     others = history.runs(run.tenant, term.series, (run.began, LATEST), _FEW * 5, labels)
     later = [one for one in others if one.job != run.job and one.reason != "NEVER_BEGAN" and one.appeared >= run.began]
     is_elsewhere = any(one.member.instance != run.member.instance for one in later)
@@ -218,7 +218,9 @@ def _same_period(run: StoredRun, term: After, default_zone: str) -> Callable[[St
 
     Runs are compared by their scheduled times if both have one, so that a backfill finds its own upstream run.
     """
-    zone, pattern, start = ZoneInfo(term.zone or default_zone), _PERIODS[term.period or "day"], run.began
+    zone = ZoneInfo(term.zone or default_zone)
+    pattern = _PERIODS[term.period or "day"]
+    start = run.began
 
     def is_in_period(other: StoredRun) -> bool:
         own = start

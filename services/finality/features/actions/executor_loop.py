@@ -117,7 +117,8 @@ class Executor:
         restored_at: int = 0,
     ) -> None:
         self._need = need or NeedCheck(lambda question: "", clock)
-        self._epoch, self._restored_at = epoch, restored_at
+        self._epoch = epoch
+        self._restored_at = restored_at
         self._reader = reader
         self._memory = memory
         self._actions = actions
@@ -229,7 +230,8 @@ class Executor:
 
     def _is_wanted(self, task: _Task) -> bool:
         """Whether the request still needs work. One that was already begun is resent only if that is safe."""
-        order, known = task.order, self._started(task.order.id)
+        order = task.order
+        known = self._started(task.order.id)
         if known is None and self._predates_restore(order) and self._memory.order(order.id) is None:
             if order.ends > self._restored_at:
                 self._end(task, "in doubt", "it may have run before the site was restored; it is not sent twice")
@@ -251,7 +253,8 @@ class Executor:
 
     def _is_approved(self, task: _Task, action: Action, asking: dict[str, Done]) -> bool:
         """Whether the request is approved. Adds it to `asking` if approval has not been requested yet."""
-        order, known = task.order, self._memory.order(task.order.id)
+        order = task.order
+        known = self._memory.order(task.order.id)
         expires = (task.since + min(action.approval_ns, int(order.expires_after))) // 10**6
         needs_other = action.spec.approval is not None and action.spec.approval.second_person
         decided = self._memory.decision(order.id)
@@ -311,7 +314,8 @@ class Executor:
 
     def _action_to_run(self, task: _Task, asking: dict[str, Done]) -> Action | None:
         """Return the request's action if it may run now, or None. A request that can never run is finished here."""
-        order, known = task.order, self._started(task.order.id)
+        order = task.order
+        known = self._started(task.order.id)
         if known is not None and (known.is_over or not (task.is_ours or self._is_wanted(task))):
             del self._tasks[order.id]  # Another executor took it while it waited here.
             return None
@@ -405,7 +409,8 @@ class Executor:
         self._say(done)
 
     def _note(self, task: _Task, state: State, request: str = "", answer: str = "") -> Done:
-        order, now = task.order, self._clock.wall_ns() // 10**6
+        order = task.order
+        now = self._clock.wall_ns() // 10**6
         known = self._memory.order(order.id)
         begun = known.begun if known is not None else now
         ended = 0 if state in ("begun", "awaiting approval") else now

@@ -66,7 +66,8 @@ class NeedCheck:
     """
 
     def __init__(self, answer: _Answer, clock: Clock) -> None:
-        self._answer, self._clock = answer, clock
+        self._answer = answer
+        self._clock = clock
         self._blocked: dict[str, int] = {}
 
     def reason(self, question: Question) -> str | None:
@@ -75,7 +76,8 @@ class NeedCheck:
         If no answer arrives in time, the request may run. An operator's request may always run. No time limit applies
         while the job index is known to be behind.
         """
-        order, now = question.order, self._clock.wall_ns() // 10**6
+        order = question.order
+        now = self._clock.wall_ns() // 10**6
         if order.requested_by:
             return ""
         subject = f"the action {order.action} for the series {order.tenant}/{(order.series or order.name)[:128]}"
@@ -117,7 +119,9 @@ class Answerer:
     """Runs in the validator and answers the executors' "is this action still needed?" queries."""
 
     def __init__(self, answer: _Answer, notes: Notes, clock: Clock) -> None:
-        self._answer, self._notes, self._clock = answer, notes, clock
+        self._answer = answer
+        self._notes = notes
+        self._clock = clock
         self._answered = -1
 
     def step(self, is_catching_up: bool = False) -> None:

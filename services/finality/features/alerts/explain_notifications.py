@@ -99,7 +99,8 @@ def _unrecorded(run: StoredRun, is_processed: bool, max_age: str) -> Notificatio
 
 
 def _receipt(name: str, receipt: Receipt, miss: Miss, notes: Notes, now: int) -> Notification:
-    alert, (state, at, detail) = ALERTS.get(notes, miss.carrier, now), msgspec.structs.astuple(receipt)
+    alert = ALERTS.get(notes, miss.carrier, now)
+    (state, at, detail) = msgspec.structs.astuple(receipt)
     silence = SILENCES.get(notes, detail, now) if state == "silenced" else None
     knows = f"knew by {moment(at)}" if at else "knows"
     texts = {

@@ -87,7 +87,8 @@ class Listing:
 
     def alerts(self, now: int) -> list[Listed]:
         """Return the open alerts, newest first. `now` is in ms UTC."""
-        silences, found = dict(self.silences.items()), _OPEN.get(self._notes, True, self._now)
+        silences = dict(self.silences.items())
+        found = _OPEN.get(self._notes, True, self._now)
         requests = {(ident, one.opened) for ident, one in CLOSINGS.all(self._notes, self._now).items()}
         closed = {row.id for row in found.values() if (row.id, row.opened) in requests}
         rows = [row for row in _newest_first(found) if row.id not in closed and row.summary not in closed]

@@ -16,7 +16,9 @@ __all__ = ["TopCauses"]
 
 _MANY = 5  # runs in an alert, or series in a summary
 _BEFORE_MS = 3_600_000  # Runs from this long before the alert are compared too.
-_MAX_RUNS, _MAX_S = 5_000, 1.0  # The validator's loop waits for the analysis.
+# The validator's loop waits for the analysis.
+_MAX_RUNS = 5_000
+_MAX_S = 1.0
 _LONGEST = 80  # characters of a cause
 _KEPT = 1_000
 

@@ -73,7 +73,8 @@ class Archiver:
             self._is_writing = True
             try:
                 self._writer.write()
-                self._current_at, self._trouble = began, ""
+                self._current_at = began
+                self._trouble = ""
             except FinalityError as error:
                 self._trouble = str(error)
             except Exception as error:  # The thread must not die silently.

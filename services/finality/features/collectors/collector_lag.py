@@ -41,7 +41,8 @@ class CollectorLag:
     """Follows the positions of all configured collectors. Call `follow` before the other methods."""
 
     def __init__(self, context: Context, notes: Notes) -> None:
-        self._notes, self._options = notes, context.collectors
+        self._notes = notes
+        self._options = context.collectors
         self._items_of = lru_cache(65_536)(self._find_items)
         self._collectors = {
             name: _Collector(
@@ -66,9 +67,12 @@ class CollectorLag:
 
         Those of an earlier epoch are ignored, since a failover may lose records.
         """
-        self._started, self._now = self._started or now, now
+        self._started = self._started or now
+        self._now = now
         if epoch != self._epoch:
-            self._epoch, self._latest, self._ingested = epoch, {}, {}
+            self._epoch = epoch
+            self._latest = {}
+            self._ingested = {}
             for pending in self._pending.values():
                 pending.clear()
         for name, pending in self._pending.items():
@@ -119,7 +123,8 @@ class CollectorLag:
 
     def delayed_until(self, job: str, ended: int) -> int:
         """Return until when a collector's outage delayed the report of a job's end, or `ended` if none did (ms UTC)."""
-        key, until = parse_job_key(job), ended
+        key = parse_job_key(job)
+        until = ended
         for name, position in self._latest.items():
             collector = self._collectors[name]
             if collector.tenant in ("", key.tenant) and collector.source == key.source:

@@ -149,7 +149,9 @@ class Admission:
         self, site: OpenSite, applied: Mapping[Place, bytes], batch: Iterable[Contract] = (), notes: Notes | None = None
     ) -> None:
         self._notes = notes
-        self._site, self._applied, self._batch = site, applied, list(batch)
+        self._site = site
+        self._applied = applied
+        self._batch = list(batch)
         self._tenants: dict[str, Neighbours] = {}
 
     def admit(self, contract: Contract) -> list[Fault]:

@@ -46,7 +46,8 @@ class Backtest:
     """
 
     def __init__(self, draft: Draft, results: Sequence[StoredRun], zone: str) -> None:
-        self._draft, self._spec = draft, draft.spec
+        self._draft = draft
+        self._spec = draft.spec
         self._zone = ZoneInfo(draft.spec.get("expect", {}).get("zone", zone))
         self._empty = sorted({int(run.slot or run.began) / 1e9 for run in results if is_placeholder(run)})
         self._good = [run for run in results if run.phase in ("SUCCEEDED", "SKIPPED") and run.outcome]
@@ -75,7 +76,8 @@ class Backtest:
         """Whether some of the times are too many to be accidents, or fill a recurring part of the calendar."""
         if len(some) < 2 or len(some) > rare * len(every):
             return len(some) >= 2
-        chosen, moments = set(some), [(at, datetime.fromtimestamp(at, self._zone)) for at in every]
+        chosen = set(some)
+        moments = [(at, datetime.fromtimestamp(at, self._zone)) for at in every]
         for part_of, least in _PATTERNS:
             parts = defaultdict(list)
             for at, local in moments:
@@ -89,7 +91,8 @@ class Backtest:
     def _limit(self, box: dict[str, str], item: str, may_widen: bool) -> None:
         if item not in box or item in self._draft.given or not (flagged := self._flagged(item)):
             return
-        limit, taken = _seconds(box[item]), [_taken(run, item) for run in flagged]
+        limit = _seconds(box[item])
+        taken = [_taken(run, item) for run in flagged]
         known = [one for one in taken if one is not None]
         healthy = known if self._is_usual(flagged) else [one for one in known if one < _FAR * limit]
         if len(known) < len(taken) or (healthy and not may_widen):
@@ -113,12 +116,14 @@ class Backtest:
                 self._draft.remark(f"The metric {name} has no bound, because healthy past runs would have missed it.")
 
     def _schedule(self, may_widen: bool) -> None:
-        expect, starts = self._spec.get("expect"), self._draft.starts
+        expect = self._spec.get("expect")
+        starts = self._draft.starts
         if expect is None or not self._empty or len(starts) < 2:
             return
         due = [at for at, _ in starts]
         gap = quantile(sorted(later - earlier for earlier, later in pairwise(due)), 0.25)
-        grace, has_starts = _seconds(expect["grace"]), expect.get("reports") != "end"
+        grace = _seconds(expect["grace"])
+        has_starts = expect.get("reports") != "end"
         delays = {}
         for slot in self._empty:
             at = bisect_left(due, slot)

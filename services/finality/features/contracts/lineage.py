@@ -49,7 +49,8 @@ class Lineage:
         job = record.get("job")
         name = str(job.get("name")) if type(job) is dict else ""
         event = next((one for one in own if one.name.endswith(name)), own[0])  # Others describe its parent or tasks.
-        tenant, series = event.job.partition("/")[0], event.series or event.name
+        tenant = event.job.partition("/")[0]
+        series = event.series or event.name
         for dataset in _datasets(record.get("inputs")):
             self.links += dataset not in self._read[tenant, series]
             self._read[tenant, series].add(dataset)
@@ -78,7 +79,8 @@ class Lineage:
                     found.append((wait, name, draft))
         upstream: defaultdict[_Series, set[_Series]] = defaultdict(set)
         for wait, name, draft in sorted(found, key=lambda row: row[:2]):
-            own, other = (draft.tenant, draft.series), (draft.tenant, name)
+            own = (draft.tenant, draft.series)
+            other = (draft.tenant, name)
             if len(upstream[own]) == _MAX_TERMS:
                 draft.remark(f"It has more than {_MAX_TERMS} upstream series, so only the closest ones are required.")
             elif not _reaches(upstream, other, own):
@@ -104,7 +106,8 @@ def _wait(runs: Sequence[StoredRun], upstream: Sequence[StoredRun]) -> float | N
 
 
 def _reaches(upstream: Mapping[_Series, set[_Series]], first: _Series, goal: _Series) -> bool:
-    seen, waiting = {first}, [first]
+    seen = {first}
+    waiting = [first]
     while waiting:
         new = upstream.get(waiting.pop(), set()) - seen
         seen |= new

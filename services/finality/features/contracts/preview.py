@@ -120,12 +120,16 @@ class _Matcher:
         applied: dict[tuple[str, str], Contract],
         own: dict[tuple[str, str], Contract],
     ) -> None:
-        self._stored, self._rehearsal, self._applied, self._own = stored, rehearsal, applied, own
+        self._stored = stored
+        self._rehearsal = rehearsal
+        self._applied = applied
+        self._own = own
         self.kept: Counter[str] = Counter()
         self._checked_from: dict[tuple[str, str], int] = {}
         self._missed: Counter[tuple[str, str]] = Counter()
         for job, said in rehearsal.said.items():
-            place, run = (job.partition("/")[0], said["contract"][0]), stored.runs.get(job)
+            place = (job.partition("/")[0], said["contract"][0])
+            run = stored.runs.get(job)
             if run is None or is_placeholder(run):
                 self._missed[place] += 1
             else:
@@ -133,12 +137,15 @@ class _Matcher:
 
     def pairs(self) -> Iterator[_Pair]:
         """The runs of the period under the given contracts, and the downstream runs that change because of them."""
-        runs, said, period = self._stored.runs, self._rehearsal.said, self._stored.period
+        runs = self._stored.runs
+        said = self._rehearsal.said
+        period = self._stored.period
         times = {job: int(entry.get("created") or 0) for job, entry in said.items() if job not in runs}
         times = {job: at for job, at in times.items() if at <= period.until}
         changed: set[str] = set()
         for began, job in sorted([*((at, job) for job, at in times.items()), *((r.began, j) for j, r in runs.items())]):
-            run, entry = runs.get(job), said.get(job, {})
+            run = runs.get(job)
+            entry = said.get(job, {})
             names = {entry.get("contract", ("",))[0], run.contract[0] if run else ""}
             upstream = {row.get("job") for row in entry.get("evidence", {}).get("items", {}).values()}
             is_own = any((job.partition("/")[0], name) in self._own for name in names)

@@ -58,7 +58,9 @@ def is_misdated(run: StoredRun, period: Period) -> bool:
 
 def events_of(run: StoredRun, slot: str) -> Iterator[Event]:
     """Rebuild the creation, start and end events of a stored run, as far as they are known."""
-    created, start, attempts = run.created or "", run.start or "", run.attempts or 0
+    created = run.created or ""
+    start = run.start or ""
+    attempts = run.attempts or 0
     common = Event(job=run.job, name=run.name, series=run.series, labels=run.labels, slot=slot, created=created)
     if deciding := run.deciding_attempt:
         attempts = deciding.number

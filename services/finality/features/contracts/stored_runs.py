@@ -51,7 +51,9 @@ class Effort:
     """Enforces the run and time limits of one preview or suggestion, and reports its progress."""
 
     def __init__(self, runs: int, seconds: float, shown: Callable[[int, str], None] = lambda *_: None) -> None:
-        self.runs, self.seconds, self._shown = runs, seconds, shown
+        self.runs = runs
+        self.seconds = seconds
+        self._shown = shown
         self._over = time.monotonic() + seconds
 
     def report(self, done: int, text: str) -> None:
@@ -77,7 +79,9 @@ class StoredRuns:
     """
 
     def __init__(self, jobs: IndexReader, contracts: Sequence[Contract], period: Period, effort: Effort) -> None:
-        self._jobs, self._contracts, self._effort = jobs, contracts, effort
+        self._jobs = jobs
+        self._contracts = contracts
+        self._effort = effort
         self._selectors = selectors_of(list(contracts))
         self._partly_read: set[_Series] = set()
         self._read_whole: set[_Series] | None = None  # If it is set, all other series count as partly read.

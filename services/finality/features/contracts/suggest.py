@@ -213,7 +213,8 @@ def suggest_from_index(
     """Contracts for the stored runs of some tenants, or of all. No suggestion has the name of an applied contract."""
     stored = StoredRuns(jobs, [], period, effort)
     stored.read(tenants, lambda run: not is_misdated(run, period))
-    known, runs = {(one.tenant, one.name): one for one in applied}, list(stored.runs.values())
+    known = {(one.tenant, one.name): one for one in applied}
+    runs = list(stored.runs.values())
     found = _suggest(runs, known, zone, lambda drafts: replay(drafts, runs, known, stored.period, effort), effort)
     found.notes[:0] = stored.notes
     return found
@@ -230,7 +231,8 @@ def _suggest(
 ) -> Suggestions:
     runs = list(runs)
     groups: defaultdict[tuple[str, str, str], list[StoredRun]] = defaultdict(list)
-    unnamed, began = 0, []
+    unnamed = 0
+    began = []
     for run in runs:
         if run.group and not is_placeholder(run):
             groups[run.tenant, run.group, "series" if run.series else "job"].append(run)
@@ -239,7 +241,8 @@ def _suggest(
     end = quantile(sorted(began or [0]), 0.99)  # A few wrong dates must not make every series look stopped.
     drafts: list[Draft] = []
     skipped: list[SkippedSeries] = []
-    taken, room = set(applied), Counter(tenant for tenant, _ in applied)
+    taken = set(applied)
+    room = Counter(tenant for tenant, _ in applied)
     for number, ((tenant, series, _), own) in enumerate(sorted(groups.items(), key=lambda g: (-len(g[1]), g[0]))):
         effort.report(number, f"{number:,} of {len(groups):,} series")
         draft: Draft | str = (

@@ -32,7 +32,8 @@ class ChangedNodes:
 
     def __init__(self, most_nodes: int = _MAX_NODES) -> None:
         self._digests: OrderedDict[tuple[str, str], array[int]] = OrderedDict()  # by stream and the workflow's job key
-        self._count, self._most_nodes = 0, most_nodes
+        self._count = 0
+        self._most_nodes = most_nodes
 
     def among(self, stream: str, events: list[Event], is_gone: bool) -> list[Event]:
         """The events of one object without its unchanged nodes. The caller must deliver all that are returned."""

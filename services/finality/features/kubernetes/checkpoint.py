@@ -33,7 +33,9 @@ class Checkpoints:
     """Loads and saves the checkpoint. Both methods raise the errors of `Client`."""
 
     def __init__(self, client: Client, namespace: str, name: str) -> None:
-        self._client, self._namespace, self._name = client, namespace, name
+        self._client = client
+        self._namespace = namespace
+        self._name = name
 
     def load(self) -> Checkpoint:
         """The last checkpoint. Without a valid one, the collector lists everything again."""

@@ -72,7 +72,8 @@ class KubernetesService:
 
     def metrics(self) -> list[MetricSample]:
         """Return the component's metrics. Only the leader reports more than whether it leads."""
-        term, link = self._term, self._link
+        term = self._term
+        link = self._link
         found = [MetricSample("finality_kubernetes_leader", term is not None)]
         if term is not None:
             found += [
@@ -99,7 +100,8 @@ class KubernetesService:
         return 1 if self._link is None else self._link.epoch()
 
     def _begin_term(self, epoch: int) -> Term:
-        link, options = self._link, self._options
+        link = self._link
+        options = self._options
         if link is not None and not FoldSwitch(link.site()).is_done():
             raise Retry("watching Kubernetes needs fold version 3; run 'finality site fold 3'")
         self._outlet = self._outlet or (HttpOutlet(options) if link is None else KafkaOutlet(link.site()))

@@ -24,9 +24,12 @@ _ALL_RUNS = 200_000
 _NODES = 50_000
 _FADE = 0.3  # the weight of a run relative to the next one on the same node
 _HALF_LIFE_S = 3_600.0  # of a node's misses across all series
-_CLASS_RUNS, _FEW = 20, 3
+_CLASS_RUNS = 20
+_FEW = 3
 _CLUSTER_RUNS = 10
-_VIEW_S, _PENALTIES_S = 60.0, 0.5  # how long these summaries are reused
+# how long these summaries are reused
+_VIEW_S = 60.0
+_PENALTIES_S = 0.5
 Located = Mapping[str, tuple[str, str]]  # the cluster and the class of each node, by name
 
 
@@ -102,7 +105,9 @@ class Evidence:
         earlier = own.runs.get(run.job)
         if earlier is None:
             self._blame(run, run.missed - own.misses / (len(own.runs) + 1))
-        own.runs[run.job], own.contract, own.view = run, contract, None
+        own.runs[run.job] = run
+        own.contract = contract
+        own.view = None
         own.misses += run.missed - (earlier is not None and earlier.missed)
         own.trials.pop(run.node, None)
         self._count += earlier is None
@@ -179,7 +184,9 @@ def _records(runs: list[NodeRun], retry_s: float) -> dict[str, NodeRecord]:
     for place, run in enumerate(runs):
         places.setdefault(run.node, []).append(place)
     on_nodes = [run.node for run in runs if run.missed]
-    found, all_misses, with_misses = {}, len(on_nodes), set(on_nodes)
+    found = {}
+    all_misses = len(on_nodes)
+    with_misses = set(on_nodes)
     for node, own in places.items():
         if node not in with_misses:
             found[node] = _CLEAN[min(len(own), len(_CLEAN) - 1)]

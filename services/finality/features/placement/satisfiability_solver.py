@@ -178,10 +178,12 @@ def _of_contract(terms: Terms, contract: Contract) -> Iterator[_Statement]:
 def _of_policy(
     terms: Terms, policy: Policy, classes: Mapping[str, NodeClass], abilities: Mapping[str, Ability]
 ) -> Iterator[_Statement]:
-    name, limits = f"policy {policy.key[1]}", policy.spec.constraints
+    name = f"policy {policy.key[1]}"
+    limits = policy.spec.constraints
     if (most := limits.max_end_to_end_delay_ms) is not None:
         yield f"{name} allows a delay of at most {most:g} ms", terms.real("latency_ms") <= terms.number(most)
-    metric, drop = limits.precision_metric, limits.allowed_precision_drop_percent
+    metric = limits.precision_metric
+    drop = limits.allowed_precision_drop_percent
     if drop is not None and (best := best_of(abilities, metric)) is not None:
         least = round(best - abs(best) * drop / 100, 12)
         text = f"{name} needs a {metric} of at least {least:g}, which is {drop:g} % below the best class"

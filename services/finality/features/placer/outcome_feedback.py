@@ -35,7 +35,8 @@ class Outcomes(Subscriber):
     """Records the outcomes of runs whose node is known, from their `node` label or from their claim."""
 
     def __init__(self, desk: PlacerState, jobs: IndexReader) -> None:
-        self._desk, self._jobs = desk, jobs
+        self._desk = desk
+        self._jobs = jobs
 
     def started(self, site: OpenSite, numbers: Mapping[int, int], epoch: int) -> None:
         """Load the newest runs that the index already has."""
@@ -93,7 +94,8 @@ def _has_ended(run: StoredRun) -> bool:
 
 
 def _counted(run: StoredRun, claimed: str) -> list[_Counted]:
-    node, ended = run.labels.get("node") or claimed, run.ended
+    node = run.labels.get("node") or claimed
+    ended = run.ended
     if not node or ended is None or not (run.miss or run.outcome == "SATISFIED"):
         return []
     began = run.created or run.start

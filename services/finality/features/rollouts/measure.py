@@ -35,9 +35,11 @@ def measure(jobs: IndexReader, applied: Mapping[Place, Contract], running: Runni
     All events from before `until` (ns) must be in the index. Raises `UsageError` if the replay exceeds its limits.
     """
     rollout, new = running
-    place, effort = (new.tenant, new.name), Effort(MAX_RUNS, _MAX_S)
+    place = (new.tenant, new.name)
+    effort = Effort(MAX_RUNS, _MAX_S)
     before = {key: one for key, one in applied.items() if key[0] == new.tenant}
-    stable, since = before[place], rollout.plan.started_ms * 10**6
+    stable = before[place]
+    since = rollout.plan.started_ms * 10**6
     stored = StoredRuns(jobs, list((before | {place: new}).values()), Period(since, max(since, until)), effort)
     query = JobQuery(tenant=new.tenant, contract=new.name if _selector(stable) == _selector(new) else "")
     stored.read_changed(query, lambda run: run.contract[0] == new.name or stored.contract_of(run) is new)
@@ -110,7 +112,8 @@ def _hold(lost: Sequence[str], excused: Sequence[str]) -> str:
 
 
 def _new_miss(result: Mapping[str, Any]) -> NewMiss:
-    expected, actual = result["expected"], result["actual"]
+    expected = result["expected"]
+    actual = result["actual"]
     unmet: Collection[str] = result["delta"]
     reason = "; ".join(f"{item} {expected[item]}, got {actual.get(item, 'MISSING')}" for item in unmet)
     reason = result["message"] if result["reason"] == "NEVER_BEGAN" else reason

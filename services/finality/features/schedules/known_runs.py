@@ -161,7 +161,8 @@ def _is_run_of(contract: Contract, others: SelectorIndex, run: StoredRun) -> boo
 
 def known_runs(jobs: IndexReader, contract: Contract, others: SelectorIndex) -> Iterator[StartedRun]:
     """The latest stored runs that the contract would select among the tenant's other contracts."""
-    pattern, series = contract.series or contract.names, jobs.series_states(contract.tenant)
+    pattern = contract.series or contract.names
+    series = jobs.series_states(contract.tenant)
     names = [name for name, (own, _) in series.items() if own == contract.name or (pattern and pattern.matches(name))]
     limit = max(1, min(2 * MAX_OWNERS if contract.split_by else 20, _MAX_RUNS // max(1, len(names))))
     for name in names[:_MAX_RUNS]:

@@ -39,7 +39,8 @@ def gap_over(
     With a rolling interval, the run can come before its slot. It is assumed not to come much sooner than the shortest
     spacing of the `earlier` runs.
     """
-    schedule, closes = timetable.schedule, timetable.closes_at(slot)
+    schedule = timetable.schedule
+    closes = timetable.closes_at(slot)
     gap = ticks.gap_within(slot - schedule.interval if schedule.is_rolling else slot, closes)
     if gap is None or not schedule.is_rolling:
         return gap

@@ -66,7 +66,9 @@ class PerSeries(Timetable):
         self._whole = timetable_of(contract, upto, since, keeps_phase)
         self._owed: dict[object, _Owed] = {}
         self._reopens_from = upto  # A late first run must not decide the slots up to this time again.
-        self._wake_at, self._bytes, self.is_full = self._whole.wake_time(), 0, False
+        self._wake_at = self._whole.wake_time()
+        self._bytes = 0
+        self.is_full = False
         for owner, last, own_since in owners:
             self._add(owner, last * 10**6, own_since * 10**6, upto)
         self.since = self._earliest_interval()
@@ -96,7 +98,8 @@ class PerSeries(Timetable):
         if (owed := self._owed.pop(owner.key, None)) is not None:
             self._reopens_from = max(self._reopens_from, self.upto)
             self._bytes -= len(ascii(owed.owner))
-            self.is_changed, self.is_full = True, False
+            self.is_changed = True
+            self.is_full = False
 
     def keep(self, owner: Owner, slot: int) -> None:
         """Count a paused slot as activity, so that a `splitBy` value does not stop being expected during a
@@ -190,7 +193,8 @@ class PerSeries(Timetable):
         timetable = timetable_of(self.contract, upto, since if upto else 0, self._keeps_phase)
         self._owed[owner.key] = _Owed(owner, timetable, [last])
         self._bytes += len(ascii(owner))
-        self._wake_at, self.is_changed = min(self._wake_at, timetable.wake_time()), True
+        self._wake_at = min(self._wake_at, timetable.wake_time())
+        self.is_changed = True
 
     def _earliest_interval(self) -> int:
         return min((owed.timetable.since for owed in self._owed.values()), default=self._whole.since)

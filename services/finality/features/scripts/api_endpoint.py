@@ -46,7 +46,8 @@ class ApiEndpoint:
         parts = urlsplit(url)
         if parts.scheme not in ("http", "https") or not parts.hostname or parts.port == 0 or "@" in parts.netloc:
             raise ValueError("not an HTTP URL without credentials")
-        self.host, self._url = parts.netloc, url
+        self.host = parts.netloc
+        self._url = url
         self._headers = {"Content-Type": "application/json", "User-Agent": user_agent}
         self._headers |= {"Authorization": f"Bearer {token}"} if token else {}
         # Without a context of our own, urllib would load the certificates for every request.

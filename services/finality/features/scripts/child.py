@@ -106,7 +106,8 @@ class Child:
     def wait(self, timeout_s: float, grace_s: float, resized: Callable[[], None]) -> Exit:
         """Wait for the command. After `timeout_s`, unless that is 0, send SIGTERM, and after `grace_s` more SIGKILL."""
         signal.setitimer(signal.ITIMER_REAL, timeout_s)
-        kill_at, received = 0.0, set[int]()
+        kill_at = 0.0
+        received = set[int]()
         family: set[int] = set()
         while not (ended := os.wait4(self._pid, os.WNOHANG))[0]:
             number, is_from_kernel = self._next_signal()
@@ -132,7 +133,8 @@ class Child:
         _, status, used = ended
         peak = used.ru_maxrss * (1 if os.uname().sysname == "Darwin" else 1024)
         cpu = round(used.ru_utime + used.ru_stime, 3)
-        code, was_terminated = os.waitstatus_to_exitcode(status), signal.SIGTERM in received and not self._has_terminal
+        code = os.waitstatus_to_exitcode(status)
+        was_terminated = signal.SIGTERM in received and not self._has_terminal
         # Other programs may share the cgroup. systemd terminates a whole unit after an OOM kill in it.
         was_killed = was_terminated or code in (-signal.SIGKILL, 128 + signal.SIGKILL)
         was_oom_killed = was_killed and _oom_kills() > self._oom_kills
@@ -166,7 +168,8 @@ def _has_terminal() -> bool:
 
 def _living(known: set[int], group: int) -> set[int]:
     """Return the running processes among `known`, the process group and their descendants. Without /proc, none."""
-    parents, found = {}, set()
+    parents = {}
+    found = set()
     for name in filter(str.isdigit, os.listdir("/proc") if os.path.isdir("/proc") else ()):
         with suppress(OSError, ValueError), open(f"/proc/{name}/stat", "rb") as file:
             state, parent, its_group = file.read().rpartition(b")")[2].split()[:3]

@@ -48,7 +48,9 @@ def execute(arguments: Arguments) -> int:
     if spark.variables and run.is_reported:
         variables |= spark.variables
         run.has_application = True
-    child, tail, metrics = Child(), None, os.devnull
+    child = Child()
+    tail = None
+    metrics = os.devnull
     with suppress(OSError):  # The command runs even without the error tail and the metrics file.
         os.fstat(2)
         tail = None if arguments.no_tail else ErrorTail(spark.has_errors_in_output)
@@ -161,7 +163,8 @@ def _metrics_in(file: TextIO) -> Iterator[tuple[str, str]]:
     while line := file.readline(_LINE):
         name, _, value = line.partition("=")
         while len(line) == _LINE and not line.endswith("\n"):
-            line, value = file.readline(_LINE), ""
+            line = file.readline(_LINE)
+            value = ""
         if name.strip():
             yield name.strip(), value.strip()
 

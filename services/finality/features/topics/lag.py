@@ -103,7 +103,8 @@ class LagInExistingTopics:
             self._made.pop(key).close()
 
     def _needed(self) -> dict[str, KafkaLagWatch]:
-        site, current = self._site, self._catalog.current()
+        site = self._site
+        current = self._catalog.current()
         clusters = [name for name in clusters_of(site.context) if any(row.reads_from(name) for row in current)]
         if not clusters:
             return {}

@@ -47,10 +47,15 @@ class MappingReader:
         counts: Counter[tuple[str, str, str]],
         log: Log,
     ) -> None:
-        self._context, self._cluster = context, cluster
-        self._reader, self._followed, self._mapper, self._topics = reader, followed, mapper, topics
+        self._context = context
+        self._cluster = cluster
+        self._reader = reader
+        self._followed = followed
+        self._mapper = mapper
+        self._topics = topics
         self._is_allowed = lru_cache(10_000)(partial(is_allowed, context))
-        self._counts, self._log = counts, log
+        self._counts = counts
+        self._log = log
         self._results: dict[tuple[SourcePartition, int], tuple[Applied | None, Mapped | Rejected]] = {}
         self._paused: dict[SourcePartition, float] = {}
         self._troubled: set[SourcePartition] = set()
@@ -148,7 +153,8 @@ class MappingReader:
         has_sources = any(row.reads_from(self._cluster) for row in catalog.current())
         topics = self._topics() if has_sources else []
         self._reader.want([topic for topic in topics if is_read(self._context, catalog, self._cluster, topic)])
-        self._listed_at, self._listed_for = self._looked_at, catalog
+        self._listed_at = self._looked_at
+        self._listed_for = catalog
         for row in catalog.current():
             for topic in row.document.spec.topics if row.document and row.reads_from(self._cluster) else ():
                 if not is_allowed(self._context, row.version.tenant, self._cluster, topic):
@@ -157,7 +163,8 @@ class MappingReader:
 
     def _prepare(self, catalog: Catalog, raw: RawRecord, stopped: set[SourcePartition]) -> bool:
         """Map a record. Returns False, and pauses its partition, if that must wait."""
-        place, record = raw.place, raw.record
+        place = raw.place
+        record = raw.record
         applied = catalog.version_at(self._cluster, place, record.offset)
         result: Mapped | Rejected = NOTHING
         try:

@@ -83,7 +83,8 @@ class _Cluster:
     def __init__(self, site: OpenSite, name: str, stop: Stop) -> None:
         self.name = name
         self.counts: Counter[tuple[str, str, str]] = Counter()
-        self._site, self._stop = site, stop
+        self._site = site
+        self._stop = stop
         self._settings = clusters_of(site.context)[name]
         self._reader: MappingReader | None = None
         self._followed: FollowedCatalog | None = None
@@ -117,7 +118,8 @@ class _Cluster:
                 self._sleep(_IDLE_S if is_passing else _RESTART_S)
 
     def _read(self) -> None:
-        site, context = self._site, self._site.context
+        site = self._site
+        context = self._site.context
         sites = dict.fromkeys(name for name in (site.name, self.name) if name in context.sites)
         with ExitStack() as opened:
             followed = opened.enter_context(closing(FollowedCatalog(context, sites)))
@@ -133,7 +135,8 @@ class _Cluster:
         return read_control(site.kafka, site.names).active == site.home
 
     def _ingest_of(self, followed: FollowedCatalog, opened: ExitStack) -> Ingest:
-        site, switch = self._site, FoldSwitch(self._site)
+        site = self._site
+        switch = FoldSwitch(self._site)
         resume = Resume(site, read_control(site.kafka, site.names))
         roles = roles_of(site, stands_by=False)
         opened.callback(roles.close)
@@ -165,7 +168,8 @@ class _Cluster:
             log=SERVICE_LOG,
             records=reader,
         )
-        self._reader, self._followed = reader, followed
+        self._reader = reader
+        self._followed = followed
         opened.callback(ingest.close)
         opened.callback(setattr, self, "_reader", None)
         return ingest

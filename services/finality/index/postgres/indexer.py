@@ -109,7 +109,8 @@ class Indexer:
         self._backlog = Backlog()
         self._is_prepared = False
         self._balance_at = self._prune_at = 0.0
-        self._rows, self._behind = 0, -1
+        self._rows = 0
+        self._behind = -1
         publish_work(lambda: self._follower.work() if self._follower is not None else [])
 
     def step(self) -> int:
@@ -150,7 +151,9 @@ class Indexer:
             self._base.fence = lambda: None
             prepare_schema(self._base, log_identity(self._site))
             self._leases.resume()
-            self._base.fence, self._is_prepared, self._balance_at = self._leases.fence, True, 0.0
+            self._base.fence = self._leases.fence
+            self._is_prepared = True
+            self._balance_at = 0.0
         if time.monotonic() >= self._balance_at:
             self._balance()
         if not self._leases.owned:

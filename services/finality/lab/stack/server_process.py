@@ -170,7 +170,9 @@ def _named(record: Path) -> int | None:
     lines = _lines(record)
     if lines is None:
         return None
-    pid, boot, birth = int(lines[0]), lines[1], lines[2]
+    pid = int(lines[0])
+    boot = lines[1]
+    birth = lines[2]
     if boot:
         now = _stat_fields(pid)
         then = birth.rpartition(")")[2].split()

@@ -70,7 +70,8 @@ def workflow(box: Box) -> State:
 def _state(box: Box) -> State:
     """Return the state of a node or of a workflow's `status` object."""
     word = text_at(box, "phase")
-    start, end = text_at(box, "startedAt"), text_at(box, "finishedAt")
+    start = text_at(box, "startedAt")
+    end = text_at(box, "finishedAt")
     if not word:
         return State("RUNNING" if start else "PENDING", start=start)
     phase, reason = phase_of(word) or ("INCONCLUSIVE" if end else "UNKNOWN", "")

@@ -109,7 +109,8 @@ class Kubernetes:
             if frame and frame not in _FRAMES:
                 return Mapped((), (f"frame:{clip(frame, 64)}",))
             return self._object(inner, frame)
-        kind, items = text_at(record, "kind"), record.get("items")
+        kind = text_at(record, "kind")
+        items = record.get("items")
         if type(items) is list and (not kind or kind.endswith("List")):
             return self._list(record, kind[: -len("List")], items)
         return self._object(record, "")
@@ -216,11 +217,15 @@ class Kubernetes:
         if start and end and int(start) > int(end):
             start = ""
             unknown.append("times:end before start")
-        phase, reason, occurred = state.phase, state.reason, state.at
+        phase = state.phase
+        reason = state.reason
+        occurred = state.at
         if phase not in ENDED:
             occurred = occurred or state.start or (text_at(metadata, "creationTimestamp") if node is None else "")
             if frame == "DELETED" and phase:
-                phase, reason, occurred = "CANCELLED", "DELETED", text_at(metadata, "deletionTimestamp")
+                phase = "CANCELLED"
+                reason = "DELETED"
+                occurred = text_at(metadata, "deletionTimestamp")
         at, precision = _when(occurred)
         revision = number_text(metadata.get("resourceVersion"))
         ordered = revision != "" and int(revision) <= MAX_TIME
@@ -256,7 +261,8 @@ class Kubernetes:
         owners = metadata.get("ownerReferences")
         for owner in owners if type(owners) is list else []:
             if type(owner) is dict and owner.get("controller") is True:
-                kind, uid = text_at(owner, "kind"), text_at(owner, "uid")
+                kind = text_at(owner, "kind")
+                uid = text_at(owner, "uid")
                 if uid and _is_known(kind, text_at(owner, "apiVersion").rpartition("/")[0]):
                     return self._keys.of(kind.lower(), uid)
         return ""

@@ -51,9 +51,11 @@ _TIMED_OUT = "the PipelineRun it belongs to has timed out."
 
 def job(box: Box) -> State:
     """Return the state of a batch/v1 Job. Its attempts are the failed pods plus the running or successful one."""
-    status, spec = object_at(box, "status"), object_at(box, "spec")
+    status = object_at(box, "status")
+    spec = object_at(box, "spec")
     true = conditions(status, "True")
-    failed, active = count(status, "failed"), count(status, "active")
+    failed = count(status, "failed")
+    active = count(status, "active")
     limit = spec.get("backoffLimit")
     start = text_at(status, "startTime")
     plain = State(
@@ -68,7 +70,8 @@ def job(box: Box) -> State:
     if "Failed" in true and "Complete" in true:
         return plain._replace(phase="INCONCLUSIVE", word="Complete+Failed", reason="CONTRADICTION")
     if "Failed" in true:
-        at, reason = text_at(true["Failed"], "lastTransitionTime"), code(text_at(true["Failed"], "reason"))
+        at = text_at(true["Failed"], "lastTransitionTime")
+        reason = code(text_at(true["Failed"], "reason"))
         return plain._replace(phase="FAILED", word="Failed", reason=reason or "ERROR", at=at, end=at)
     done = text_at(status, "completionTime")
     # Kubernetes sets `completionTime` only on success.
@@ -123,7 +126,8 @@ def pod(box: Box) -> State:
 
 def tekton(box: Box) -> State:
     """Return the state of a Tekton PipelineRun, TaskRun or CustomRun from its `Succeeded` condition."""
-    status, spec = object_at(box, "status"), object_at(box, "spec")
+    status = object_at(box, "status")
+    spec = object_at(box, "spec")
     tried = status.get("retriesStatus")
     retries = spec.get("retries")
     plain = State(

@@ -46,7 +46,9 @@ class StandardWebhook:
 
     def post(self, news: AlertNotification, now: int) -> Post:
         """Build the signed webhook request for a notification."""
-        ident, second, body = webhook_id(news), now // 1000, webhook_body(news)
+        ident = webhook_id(news)
+        second = now // 1000
+        body = webhook_body(news)
         signed = hmac.digest(self._secret, f"{ident}.{second}.".encode() + body, sha256)
         headers = {
             "webhook-id": ident,

@@ -46,7 +46,11 @@ class Budgets:
         is_history: Callable[[StoredRun], bool] = lambda run: False,
     ) -> None:
         self._is_history = is_history
-        self._jobs, self._alerting, self._clock, self._problem, self._now = jobs, alerting, clock, problem, now
+        self._jobs = jobs
+        self._alerting = alerting
+        self._clock = clock
+        self._problem = problem
+        self._now = now
         self._failed = SetAside("the objective of contract", clock)
         self._queue: deque[Contract] = deque()
         self._statuses: dict[tuple[str, str], ObjectiveStatus] = {}
@@ -54,7 +58,8 @@ class Budgets:
         self._counted: dict[tuple[str, str], list[int]] = {}  # the misses in each firing window at the last report
         self._raised_for: dict[tuple[str, str], tuple[str, int]] = {}  # the job and start of the latest alert's run
         self._wanted: set[tuple[str, str]] = set()
-        self._is_running, self._next_at = False, 0
+        self._is_running = False
+        self._next_at = 0
 
     def watch(self, contracts: Iterable[Contract]) -> None:
         """Queue a check of each contract that has an objective, unless the previous round of checks is still

@@ -101,7 +101,9 @@ class Problems:
         self._is_history = is_history
         self._clock = clock or SystemClock()
         self._uncounted: dict[str, int] = {}  # until when each failed rerun waits
-        self._jobs, self._alerting, self._facts = jobs, alerting, SeriesFacts(jobs)
+        self._jobs = jobs
+        self._alerting = alerting
+        self._facts = SeriesFacts(jobs)
         self._registry = alerting.registry
         self._overdue: set[tuple[str, int]] = set()  # the jobs and entries of those misses that the outbox has got
         self._overdue_at_ns = 0
@@ -123,7 +125,8 @@ class Problems:
 
     def step(self) -> int:
         """Feed the next batch of job entries to the alert outbox, and return how many were read."""
-        rows, retries = self._ready(self._cursor.read()), self._cursor.retries
+        rows = self._ready(self._cursor.read())
+        retries = self._cursor.retries
         self._facts = SeriesFacts(self._jobs)
         again = {job: self._jobs.job(job) for job in retries if not self._failed.is_waiting(job)}
         for row in filter(None, (*again.values(), *filter(self._cursor.is_new, rows))):

@@ -44,7 +44,11 @@ class OpenJobAlerts:
         probes: Probes,
         clock: Clock,
     ) -> None:
-        self._jobs, self._alerting, self._problem, self._probes, self._clock = jobs, alerting, problem, probes, clock
+        self._jobs = jobs
+        self._alerting = alerting
+        self._problem = problem
+        self._probes = probes
+        self._clock = clock
         self._failed_jobs = SetAside("the alert for the open job", clock)
         self._failed_forecasts = SetAside("the forecast of contract", clock)
         self._drifting: set[str] = set()

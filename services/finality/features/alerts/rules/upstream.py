@@ -43,12 +43,14 @@ def upstream_of(
     If there are several chains, the one with the earliest miss is chosen. `applied` has the contracts in force, for
     a series that has no run under a contract yet.
     """
-    history, visited = IndexedRuns(jobs), {subject.group}
+    history = IndexedRuns(jobs)
+    visited = {subject.group}
 
     def chain(run: StoredRun, contract: Contract | None) -> list[Upstream]:
         if contract is None or contract.terms is None:
             return []
-        zone, chains = contract.expect.zone if contract.expect else "UTC", []
+        zone = contract.expect.zone if contract.expect else "UTC"
+        chains = []
         run.created = run.created or str(run.began)  # A skipped run may have only an end.
         for item, term in contract.terms.after.items():
             if term.series not in visited and len(visited) < _MAX_SERIES:
@@ -78,7 +80,8 @@ def upstream_of(
 
         It was due at any time in the term's period.
         """
-        last, before = latest(run, term.series), set(visited)
+        last = latest(run, term.series)
+        before = set(visited)
         contract = (contract_of(last.run) if last else None) or _contract_naming(run.tenant, term.series, applied)
         found = chain(run, contract)
         if found and found[0].row is None and term.within:

@@ -91,7 +91,8 @@ class GitLab:
 
 def _reduced(job: Box) -> Box:
     """The fields of a job that the source reads."""
-    runner, user = text_at(job, "runner", "description"), text_at(job, "user", "username")
+    runner = text_at(job, "runner", "description")
+    user = text_at(job, "user", "username")
     return {name: job.get(name) for name in _JOB_FIELDS} | {
         "runner": {"description": runner},
         "user": {"username": user},

@@ -57,7 +57,8 @@ class Jenkins:
         """Yield the builds that are running or ended since the window's start, and those that were unfinished
         before.
         """
-        oldest_ms, missing = (window.start - self._search_s) * 1000, set(window.unfinished)
+        oldest_ms = (window.start - self._search_s) * 1000
+        missing = set(window.unfinished)
         for root in self._roots:
             for job in self._jobs(root.strip("/"), oldest_ms, 0):
                 for build in self._builds(job, oldest_ms):

@@ -84,7 +84,8 @@ class Slurm:
                 chosen = ",".join(numbers[first : first + _IDS_PER_CALL])
                 selection = [f"--clusters={cluster}", f"--jobs={chosen}", f"--starttime={start}", "--endtime=now"]
                 for ident, rows in self._jobs(selection).items():
-                    runs, ordered = RecurringRuns(), sorted([*rows, *jobs.get(ident, ())], key=lambda cells: cells[4])
+                    runs = RecurringRuns()
+                    ordered = sorted([*rows, *jobs.get(ident, ())], key=lambda cells: cells[4])
                     found[ident] = {cells[4]: runs.run_of(_named(cells)) for cells in ordered}
         return found
 
@@ -156,7 +157,9 @@ def _output(command: Sequence[str]) -> bytes:
 def _read(process: subprocess.Popen[bytes], name: str) -> tuple[bytes, bytes]:
     assert process.stdout is not None
     assert process.stderr is not None
-    output, errors, deadline = bytearray(), bytearray(), time.monotonic() + _TIMEOUT_S
+    output = bytearray()
+    errors = bytearray()
+    deadline = time.monotonic() + _TIMEOUT_S
     with selectors.DefaultSelector() as selector:
         selector.register(process.stdout, selectors.EVENT_READ, output)
         selector.register(process.stderr, selectors.EVENT_READ, errors)

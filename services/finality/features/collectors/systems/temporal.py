@@ -146,7 +146,8 @@ def _fitted(events: list[Box]) -> RawRecord:
 
 def _summary(row: _Listed) -> RawRecord:
     """Build the first and the last event of a run from its entry in the listing."""
-    run, word = row.execution, row.status.removeprefix("WORKFLOW_EXECUTION_STATUS_")
+    run = row.execution
+    word = row.status.removeprefix("WORKFLOW_EXECUTION_STATUS_")
     is_child = bool(row.parent_execution)
     started = {
         "originalExecutionRunId": run.run_id,

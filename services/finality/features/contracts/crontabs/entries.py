@@ -87,7 +87,9 @@ def read_entries(text: str, path: Path, has_users: bool) -> Iterator[Entry | Unr
             remarks = [] if has_users else _user_remarks(entry[3], is_guessed)
             schedule, delay_s = _earliest(entry[2].split(), settings["RANDOM_DELAY"], remarks)
             head = line[: -len(command)]
-            shell, zone, search_path = settings["SHELL"], settings["CRON_TZ"], settings["PATH"]
+            shell = settings["SHELL"]
+            zone = settings["CRON_TZ"]
+            search_path = settings["PATH"]
             yield Entry(number, head, schedule, command, shell, zone, search_path, delay_s, remarks)
 
 

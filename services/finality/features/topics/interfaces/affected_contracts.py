@@ -17,7 +17,8 @@ from finality.sources.declared.schema import SourceDocument
 __all__ = ["Affected", "affected_contracts"]
 
 _EVERY_JOB = ("spec", "topics", "each", "where", "types", "id", "kind", "phase")
-_RUN_TIME, _LATENCY = ("startedAt", "endedAt", "duration", "at"), ("createdAt", "endedAt", "duration", "at")
+_RUN_TIME = ("startedAt", "endedAt", "duration", "at")
+_LATENCY = ("createdAt", "endedAt", "duration", "at")
 _VARIABLES = {
     **{"phase": (), "fenced": ("holder", "lease"), "attempts": ("attempt",), "retries": ("attempt",)},
     **{"run_time_ms": _RUN_TIME, "latency_ms": _LATENCY, "runTime": _RUN_TIME, "latency": _LATENCY},

@@ -72,7 +72,9 @@ def impact_of(spec: Spec, old: Interface | None, new: Interface, chosen: Collect
 
 class _Comparison:
     def __init__(self, spec: Spec, old: Interface | None, new: Interface, chosen: Collection[str]) -> None:
-        self._spec, self._layers, self._zone = spec, layers_of(spec), spec.zone or ""
+        self._spec = spec
+        self._layers = layers_of(spec)
+        self._zone = spec.zone or ""
         self._old = old and Sorted(old, spec, self._layers, chosen)
         self.new = Sorted(
             new, spec, self._layers, chosen, {one.name for one in self._old.messages} if self._old else ()
@@ -80,7 +82,8 @@ class _Comparison:
         self.supplied: set[tuple[str, str]] = set()
 
     def findings(self) -> Iterator[FieldProblem]:
-        old, new = self._old, self.new
+        old = self._old
+        new = self.new
         has_channels = any(one.channel for one in new.messages) or not new.messages
         for channel in sorted(old.channels - new.channels) if old and has_channels else ():
             yield FieldProblem("topics", channel, Problem(BREAK, "removed", "is no longer a channel of the document"))
@@ -120,7 +123,8 @@ class _Comparison:
         return [at for at in results if self._old or counts.get(at, least) == least]
 
     def _of_layer(self, at: int) -> Iterator[FieldProblem]:
-        layer, now = self._layers[at], self.new.by_layer[at]
+        layer = self._layers[at]
+        now = self.new.by_layer[at]
         before = self._old.by_layer[at] if self._old else []
         if not now:
             yield from self._lost(layer) if before else ()
@@ -157,7 +161,8 @@ class _Comparison:
                     yield Use(f"{use.field.removesuffix('From')}.{name}", (use.paths[0] + step,))
 
     def _of_use(self, use: Use, before: list[Variant], now: list[Variant]) -> Problem | None:
-        old, new = self._old, self.new
+        old = self._old
+        new = self.new
         if old is None or not before:
             return judge(use, None, new.found(now, use.paths), self._zone)
         known = {one.name for one in before}

@@ -63,7 +63,8 @@ class SchemaWatch:
     """Tracks the schemas of one cluster. Only ingest's thread calls `meet`, and any thread may call `breaks`."""
 
     def __init__(self, registries: Mapping[str, RegistryOptions], clock: Callable[[], float] = monotonic) -> None:
-        self._registries, self._clock = registries, clock
+        self._registries = registries
+        self._clock = clock
         self._seen: dict[tuple[str, int, str, bytes], _Seen] = {}
         self._worker: threading.Thread | None = None
 
@@ -143,7 +144,8 @@ class SchemaWatch:
         compared = impact_of(row.spec, first, interface).findings if first else []
         serious = [one for one in (*impact.findings, *compared) if one.problem.severity in (BREAK, UNCHECKED)]
         row.findings = list({(one.field, one.path, one.problem.severity): one for one in serious}.values())
-        row.supplied, row.interface = impact.supplied, interface
+        row.supplied = impact.supplied
+        row.interface = interface
         for one in _broken(row, peers)[:_LOGGED]:
             _log(row, "schema_breaks_mapping", one.line())
         if unchecked := [one for one in row.findings if one.problem.severity == UNCHECKED]:
