@@ -67,7 +67,7 @@ def compare(history: History, rng: Random) -> tuple[int, int]:
 
 
 @pytest.mark.parametrize("first", [round_ * 60 + part for round_ in ROUNDS for part in (0, 30)])
-def test_drawn_histories(first):
+def test_random_histories_fold_identically(first):
     counts = [
         compare(plain_history(seed, version=(2, 3, 4, 4, 5, 5)[seed % 6]), Random(seed))
         for seed in range(first, first + 30)

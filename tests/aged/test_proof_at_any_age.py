@@ -290,7 +290,7 @@ def test_a_site_is_restored_from_a_bucket_and_continues(here: Installation, tmp_
         assert [row["site"] for row in streams["streams"]] == ["dr", "dr"]
 
 
-def test_a_site_without_the_snapshots_topic_recomputes_less_and_says_so(here: Installation) -> None:
+def test_verify_without_snapshots_topic_recomputes_less_and_warns(here: Installation) -> None:
     site = here.case.dr
     with_snapshots = verify_partition(site.context, "dr", 0)
     before = len(here.snapshots("dr", 0))

@@ -36,7 +36,7 @@ def _is_said(here: Case, work: Workload) -> bool:
     ("count", "jobs"),
     [(3, 1_000), *[pytest.param(count, JOBS, marks=pytest.mark.chaos) for count in (1, 3, 5, 7)]],
 )
-def test_outcomes_are_those_of_the_rows(case: Callable[..., Case], count: int, jobs: int) -> None:
+def test_every_quorum_size_gives_the_known_borg_outcomes(case: Callable[..., Case], count: int, jobs: int) -> None:
     names = tuple([f"r{number}" for number in range(1, count + 1)])
     work = _work(jobs)
     here = case(voters=names, partitions=4, log_time="events")

@@ -17,7 +17,7 @@ from support.waiting import until
 RUNS = 2_400
 
 
-def test_they_agree_through_kills_and_load_each_others_checkpoints(case, tmp_path):
+def test_mixed_voters_agree_through_kills_and_share_checkpoints(case, tmp_path):
     here = case(voters=("r1", "r2"), sources=("canonical",), digest_every=200, partitions=1)
     work = write_workload("realistic", tmp_path, RUNS)
     producer = Producer({"bootstrap.servers": here.kafka.servers})

@@ -40,7 +40,7 @@ def blocks(here: Case) -> list[int]:
 
 
 @pytest.mark.parametrize("count", [5, pytest.param(7, marks=pytest.mark.chaos)])
-def test_a_minority_may_die_and_a_majority_stalls_until_one_is_back(case: Callable[..., Case], count: int) -> None:
+def test_site_survives_minority_loss_and_stalls_without_a_quorum(case: Callable[..., Case], count: int) -> None:
     """Killed at once, each time. The stall is told with its cause, shown by `site status`, and over by itself."""
     names = tuple([f"r{number}" for number in range(1, count + 1)])
     work = Workload(borg_rows(500))
@@ -122,7 +122,7 @@ def test_voters_and_fold_version_change_under_load(case: Callable[..., Case]) ->
 
 
 @pytest.mark.parametrize("count", [3, pytest.param(20, marks=pytest.mark.chaos)])
-def test_another_leads_after_a_clean_stop_and_after_a_kill(case: Callable[..., Case], count: int) -> None:
+def test_leader_changes_after_a_clean_stop_and_after_a_kill(case: Callable[..., Case], count: int) -> None:
     """Times are printed, and bounded only so far as a busy machine allows."""
     names = ("r1", "r2", "r3")
     work = Workload(borg_rows(300 + 100 * count))

@@ -80,7 +80,7 @@ def test_wrong_replicas_are_outvoted_and_named(case: Callable[..., Case]) -> Non
     assert max(ticks(here)) <= time.time_ns(), "no fast clock moved it"
 
 
-def test_a_learner_says_what_it_would_say_otherwise(case: Callable[..., Case]) -> None:
+def test_diverging_learner_alerts_at_the_first_different_entry(case: Callable[..., Case]) -> None:
     """It takes the older of two contract versions, never votes, and goes on after the first difference."""
     work = Workload(borg_rows(300))
     here = case(partitions=1)
@@ -108,7 +108,7 @@ def test_a_learner_says_what_it_would_say_otherwise(case: Callable[..., Case]) -
     assert only.alert.cause.endswith(": contract")
 
 
-def test_the_right_one_of_three_cannot_know_it(case: Callable[..., Case]) -> None:
+def test_correct_minority_is_quarantined_and_verify_finds_the_fault(case: Callable[..., Case]) -> None:
     """Two are wrong alike: they are the quorum. The third is quarantined, and told that the majority may be wrong; the
     refold finds out who is."""
     names = ("r1", "r2", "r3")
@@ -132,7 +132,7 @@ def test_the_right_one_of_three_cannot_know_it(case: Callable[..., Case]) -> Non
 
 
 @pytest.mark.parametrize("fault", ["stuck:200", "slow:200", "fold:200", "forger", "liar"])
-def test_a_leader_that_cannot_serve_gives_way(case: Callable[..., Case], fault: str) -> None:
+def test_faulty_leader_is_replaced(case: Callable[..., Case], fault: str) -> None:
     """It renews its lease, but its reader is stuck, its fold lags or is wrong, or nobody accepts its blocks, even where
     they name a quorum: that one signed something else."""
     names = ("r1", "r2", "r3")

@@ -40,7 +40,7 @@ CAUSES: dict[str, tuple[Callable[[Secured], dict[str, str]], int, str]] = {
 
 
 @pytest.mark.parametrize("cause", CAUSES)
-def test_who_is_not_let_in_learns_why(cause: str, secured: Secured) -> None:
+def test_connection_failure_reports_its_cause_promptly_in_one_line(cause: str, secured: Secured) -> None:
     options, code, words = CAUSES[cause]
     settings = KafkaSettings.of(options(secured))
     began = time.monotonic()
@@ -51,5 +51,5 @@ def test_who_is_not_let_in_learns_why(cause: str, secured: Secured) -> None:
     assert time.monotonic() - began < MAX_S
 
 
-def test_a_certificate_lets_in(secured: Secured) -> None:
+def test_client_certificate_authenticates(secured: Secured) -> None:
     greet(KafkaSettings.of(_tls(secured, secured.authority)))

@@ -14,7 +14,7 @@ from finality.site.open_site import redis_options
 from support.cases.fault_case import Case
 
 
-def test_what_loses_records_or_stops_votes_is_found_and_nothing_else(case: Callable[..., Case]) -> None:
+def test_check_reports_only_settings_that_lose_records_or_block_votes(case: Callable[..., Case]) -> None:
     here = case(sources=())
     here.set_input("compression.type", "producer")  # as a provider may fix it: no record is lost by that
     here.finality("setup", "check").assert_exits(0)
@@ -27,7 +27,7 @@ def test_what_loses_records_or_stops_votes_is_found_and_nothing_else(case: Calla
     assert "127.0.0.1:1 cannot be reached" in found.output
 
 
-def test_a_server_s_own_words_are_judged(case: Callable[..., Case]) -> None:
+def test_check_reports_redis_clock_skew_and_old_version(case: Callable[..., Case]) -> None:
     here = case(sources=())
     context = load_context(str(here.config))
     assert check_servers(context, "primary") == []
@@ -40,7 +40,7 @@ def test_a_server_s_own_words_are_judged(case: Callable[..., Case]) -> None:
     assert [row.found for row in judge(facts._replace(version=(6, 2, 14)), time.time())] == ["6.2.14"]
 
 
-def test_servers_are_looked_at_before_anything_is_written(case: Callable[..., Case]) -> None:
+def test_check_before_setup_inspects_servers_and_creates_no_topic(case: Callable[..., Case]) -> None:
     here = case(sources=())
     new = here.folder / "new.toml"
     new.write_text(here.config.read_text().replace(f'"{here.namespace}"', f'"{here.namespace}.new"'))

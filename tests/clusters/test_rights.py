@@ -53,7 +53,7 @@ def _written(path: Path, namespace: str, secured: Secured, user: str) -> Path:
     return path
 
 
-def test_every_service_does_all_its_work_with_its_rights(secured: Secured, sites: Callable[..., SiteCase]) -> None:
+def test_listed_permissions_suffice_for_every_service(secured: Secured, sites: Callable[..., SiteCase]) -> None:
     """Also what happens once in a while: a state is flushed, and an empty site begins from it."""
     here = sites(digest_every=50, sources=("google-borg", "canonical"))
     for site in (here.site, here.dr):
@@ -171,7 +171,7 @@ def _api_lets_in(here: SiteCase, config: Path) -> None:
     gate.close()
 
 
-def test_set_up_needs_no_more_than_its_rights(secured: Secured, tmp_path: Path) -> None:
+def test_listed_permissions_suffice_for_setup(secured: Secured, tmp_path: Path) -> None:
     """And the command grants all others theirs."""
     config = _written(tmp_path / "setup.toml", "only.setup", secured, "setup")
     for site in ("primary", "dr"):

@@ -27,7 +27,7 @@ LESS: dict[str, tuple[str, str, Callable[[Right], bool], str]] = {  # user, serv
 }
 
 
-def test_a_missing_right_is_named(secured: Secured, case: Callable[..., Case]) -> None:
+def test_service_exits_at_startup_and_reports_a_missing_permission(secured: Secured, case: Callable[..., Case]) -> None:
     here = case()
     started = []
     for user, service, lacks, words in LESS.values():
@@ -43,7 +43,7 @@ def test_a_missing_right_is_named(secured: Secured, case: Callable[..., Case]) -
         assert words in running.output, str(running)
 
 
-def test_a_topic_that_takes_too_little_is_named(case: Callable[..., Case]) -> None:
+def test_too_small_max_message_bytes_stops_ingest_at_startup(case: Callable[..., Case]) -> None:
     here = case()
     here.set_input("max.message.bytes", 1500)
     ingest = here.launch("ingest")
@@ -52,7 +52,7 @@ def test_a_topic_that_takes_too_little_is_named(case: Callable[..., Case]) -> No
     assert "max.message.bytes" in ingest.output
 
 
-def test_a_site_that_was_not_set_up_is_named(case: Callable[..., Case]) -> None:
+def test_command_on_an_uninitialized_site_suggests_setup_apply(case: Callable[..., Case]) -> None:
     here = case()
     path = here.folder / "other.toml"
     path.write_text(here.config.read_text().replace(here.namespace, f"{here.namespace}.other"))

@@ -57,7 +57,7 @@ def drilled(folder: Path, *words: object) -> tuple[dict[str, Any], Path]:
 @pytest.mark.parametrize(
     "name", [pytest.param(one, marks=() if one == IN_CI else pytest.mark.chaos) for one in shipped()]
 )
-def test_a_drill_meets_its_goals_and_a_stranger_can_prove_it(name: str, tmp_path: Path) -> None:
+def test_drill_meets_its_goals_and_its_report_verifies_by_public_key(name: str, tmp_path: Path) -> None:
     report, folder = drilled(tmp_path, small(name, tmp_path), "--stack")
     assert (report["lost"], report["equal"]) == (0, True)
     assert report["load"]["records"] > 500

@@ -24,7 +24,7 @@ def status_of(site: ServedSite, path: str) -> int:
         return error.code
 
 
-def test_jobs_are_told_while_no_broker_answers(stack3: Stack, tmp_path: Path) -> None:
+def test_api_serves_jobs_while_all_brokers_are_frozen(stack3: Stack, tmp_path: Path) -> None:
     site = ServedSite(stack3, tmp_path)
     brokers = stack3.brokers()
     try:

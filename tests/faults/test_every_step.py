@@ -92,7 +92,7 @@ class Doomed:
         self._here.finality("contracts", "apply", str(path))
 
 
-def test_whatever_dies_at_whatever_step_nothing_is_lost_or_counted_twice(case: Callable[..., Case]) -> None:
+def test_kill_at_any_step_loses_and_double_counts_nothing(case: Callable[..., Case]) -> None:
     here = case(digest_every=50)  # the state is flushed at digests
     load = here.raw_load(Workload(borg_rows(20_000)), each=2)
     line = [Doomed(here, service, names) for service, names in steps().items() if service != "copier"]

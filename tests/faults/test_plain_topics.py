@@ -24,7 +24,7 @@ def test_two_projectors_at_once_write_everything_once(case: Callable[..., Case])
     await_output_topics(here)
 
 
-def test_rejected_records_keep_their_bytes_and_their_neighbours(case: Callable[..., Case]) -> None:
+def test_dead_letters_keep_their_bytes_and_other_records_are_processed(case: Callable[..., Case]) -> None:
     here = case()
     rows = borg_rows(50)
     here.launch("reconciler", "--lease-ms", "1000")

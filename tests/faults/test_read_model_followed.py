@@ -35,7 +35,7 @@ def told(words: LatestEntries) -> dict[str, tuple[int, int]]:
     return {job: (partition, word.index) for job, (partition, word) in words.jobs.items()}
 
 
-def test_jobs_are_told_as_the_log_has_them_with_any_model(case: Callable[..., Case], stack1: Stack) -> None:
+def test_job_queries_match_the_log_in_any_state_of_the_job_table(case: Callable[..., Case], stack1: Stack) -> None:
     here = case()
     work = Workload(borg_rows(300))
     here.launch("reconciler", "--lease-ms", "1000")

@@ -12,7 +12,7 @@ from support.cases.workload import Workload, borg_rows
 from support.waiting import until
 
 
-def test_a_redis_that_dies_and_forgets_is_survived(case: Callable[..., Case], stack1: Stack) -> None:
+def test_certification_survives_redis_kills_and_wipes(case: Callable[..., Case], stack1: Stack) -> None:
     server = stack1.redis
     assert server is not None
     work = Workload(borg_rows(500))

@@ -75,7 +75,7 @@ def expire_input(here: Case, partitions: Iterable[int]) -> None:
         here.expire("input", partition, marker.offset)
 
 
-def test_a_new_machine_goes_on_from_kafka_alone(case: Callable[..., Case], stack1: Stack) -> None:
+def test_replica_recovers_from_kafka_alone(case: Callable[..., Case], stack1: Stack) -> None:
     """Redis wiped, nothing local, and what lay in input and log before the flush is gone."""
     here = case(digest_every=50)
     load = here.feed_load(Workload(borg_rows(LASTING)), each=4)
@@ -105,7 +105,7 @@ def test_a_new_machine_goes_on_from_kafka_alone(case: Callable[..., Case], stack
     assert "that the log no longer holds" in verify.output
 
 
-def test_a_spoilt_state_is_named_and_mended_or_refused(case: Callable[..., Case]) -> None:
+def test_corrupt_state_is_rebuilt_from_input_or_rejected(case: Callable[..., Case]) -> None:
     """While the input is whole, it is folded again, and the next flush mends the state. Then there is no way on."""
     here = case(digest_every=50, partitions=4)
     load = here.feed_load(Workload(borg_rows(LASTING)), each=20)
@@ -136,7 +136,7 @@ def test_a_spoilt_state_is_named_and_mended_or_refused(case: Callable[..., Case]
     assert "class SNAPSHOT" in verify.output
 
 
-def test_flushers_killed_or_fighting_leave_a_state_that_proves_itself(case: Callable[..., Case], stack1: Stack) -> None:
+def test_killed_or_competing_flushers_leave_a_valid_state(case: Callable[..., Case], stack1: Stack) -> None:
     """Killed before, within and after a transaction; then two at once, each with a Redis that calls it the leader."""
     here = case(digest_every=25)
     load = here.feed_load(Workload(borg_rows(LASTING)), each=2)
@@ -180,7 +180,7 @@ def _clean_eagerly(here: Case, stack: Stack, pause_ms: int) -> None:
     configure(admin, ConfigResource.Type.BROKER, str(stack.brokers()[0].node), broker)
 
 
-def test_a_state_that_is_compacted_while_it_is_read_is_read_on(
+def test_recovery_continues_when_the_state_is_compacted_mid_read(
     case: Callable[..., Case], stack1: Stack, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Between the question for the end and the first record newer flushes come; the cleaner takes what they replace."""

@@ -58,7 +58,7 @@ def passes(prometheus: Prometheus, *over: str) -> None:
     )
 
 
-def test_alerts_of_voters_ingest_and_learner(case: Callable[..., Case], prometheus: Prometheus) -> None:
+def test_voter_ingest_and_learner_alerts_fire_and_resolve(case: Callable[..., Case], prometheus: Prometheus) -> None:
     here = case(voters=NAMES, partitions=1)
     ports = dict(zip((*NAMES, "ingest", "projector", "learner"), choose_ports(8), strict=True))
     prometheus.watch(ports)
@@ -102,7 +102,9 @@ def test_alerts_of_voters_ingest_and_learner(case: Callable[..., Case], promethe
         passes(prometheus, "FinalityHindered")
 
 
-def test_a_copy_that_grows_old(sites: Callable[..., SiteCase], stack1: Stack, prometheus: Prometheus) -> None:
+def test_replication_lag_alert_fires_and_resolves(
+    sites: Callable[..., SiteCase], stack1: Stack, prometheus: Prometheus
+) -> None:
     here = sites(partitions=1)
     (port,) = choose_ports(1)
     load = here.feed_load(Workload(borg_rows(300)), each=1)

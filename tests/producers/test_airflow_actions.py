@@ -57,7 +57,7 @@ def job_of(site: ActingSite, contract: str) -> str:
     return job["key"]
 
 
-def test_runs_are_cleared_triggered_and_made_up(serve, stack1: Stack, tmp_path: Path) -> None:
+def test_runs_are_cleared_triggered_and_backfilled(serve, stack1: Stack, tmp_path: Path) -> None:
     (port,) = choose_ports(1)
     url = f"http://127.0.0.1:{port}"
     home = tmp_path / "airflow"

@@ -109,7 +109,7 @@ def held(airflow: Airflow) -> None:
     assert TOKEN not in airflow.output()
 
 
-def test_a_dag_goes_on_with_what_meets_its_contract(airflow: Airflow) -> None:
+def test_sensor_passes_only_tasks_that_met_their_contract(airflow: Airflow) -> None:
     running = airflow.run("dags", "test", "checked")
     airflow.waits()
     airflow.tell()

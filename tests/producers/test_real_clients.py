@@ -137,14 +137,14 @@ def run_ids(events: list[dict[str, Any]]) -> dict[str, str]:
     return found
 
 
-def test_runs_of_the_python_client_end_as_its_program_says(producers: Producers) -> None:
+def test_python_client_runs_get_the_expected_phases(producers: Producers) -> None:
     producers.ended("nightly", 0)
     runs = run_ids(producers.sent("nightly"))
     truth = {"done": "SUCCEEDED", "failed": "FAILED", "aborted": "CANCELLED", "running": "OPEN", "late": "SUCCEEDED"}
     producers.await_truth("nightly", {f"run/{runs[name]}": ending for name, ending in truth.items()})
 
 
-def test_a_dbt_run_that_succeeds_ends_as_dbt_wrote_down(producers: Producers) -> None:
+def test_successful_dbt_run_matches_the_dbt_results(producers: Producers) -> None:
     results = dbt_results(producers.ended("good-shop", 0))
     assert set(results.values()) == {"SUCCEEDED"}
     truth = {"dbt-run-shop": "SUCCEEDED"} | {
@@ -154,7 +154,7 @@ def test_a_dbt_run_that_succeeds_ends_as_dbt_wrote_down(producers: Producers) ->
     producers.await_truth("good-shop", {f"run/{runs[name]}": ending for name, ending in truth.items()})
 
 
-def test_a_dbt_build_that_fails_tells_failed_from_skipped_nodes(producers: Producers) -> None:
+def test_failed_dbt_build_distinguishes_failed_from_skipped_nodes(producers: Producers) -> None:
     results = dbt_results(producers.ended("bad-shop", 1))
     assert results["model.shop.refunds"] == "FAILED"
     assert results["model.shop.balance"] == "SKIPPED"
@@ -165,7 +165,7 @@ def test_a_dbt_build_that_fails_tells_failed_from_skipped_nodes(producers: Produ
     producers.await_truth("bad-shop", {f"run/{runs[name]}": ending for name, ending in truth.items()})
 
 
-def test_tasks_of_an_airflow_end_as_its_database_says(producers: Producers) -> None:
+def test_airflow_task_phases_match_the_airflow_database(producers: Producers) -> None:
     folder = producers.ended("airflow", 1)
     with closing(sqlite3.connect(folder / "airflow.db")) as database:
         rows = database.execute("select task_id, map_index, state from task_instance").fetchall()

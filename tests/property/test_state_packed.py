@@ -49,7 +49,7 @@ def test_packed_jobs_change_nothing(history: History) -> None:
 
 @search_settings(100)
 @given(seeds)
-def test_contents_are_the_last_word_on_each_key(seed: int) -> None:
+def test_contents_hold_the_last_committed_value_of_each_key(seed: int) -> None:
     rng = random.Random(seed)
     contents = Contents()
     plain = dict[bytes, bytes]()

@@ -15,7 +15,7 @@ from support.web.alert_receivers import SECRET, WebhookServer
 HOUR = 3_600 * 10**9
 
 
-def test_the_import_pages_nobody_and_a_new_failure_is_named(serve, stack1, tmp_path):
+def test_import_sends_no_alert_and_a_new_failure_does(serve, stack1, tmp_path):
     hook = WebhookServer(lambda: time.time_ns() // 10**6)
     receiver = f'[alerts.receivers.hook]\nkind = "webhook"\nurl = "{hook.url}/hook"\nkey = "{SECRET}"\n'
     config = write_config(tmp_path, stack1, more=receiver)

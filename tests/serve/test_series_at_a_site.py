@@ -44,7 +44,7 @@ class Team:
         return page and {row["name"]: row["status"] for row in page["series"]}
 
 
-def test_excuse_share_pause_and_retire(serve, stack1, tmp_path):
+def test_series_can_be_excused_shared_paused_and_retired_across_restarts(serve, stack1, tmp_path):
     with closing(WebhookServer(lambda: time.time_ns() // 10**6)) as hook:
         receiver = f'[alerts.receivers.hook]\nkind = "webhook"\nurl = "{hook.url}/hook"\nkey = "{SECRET}"\n'
         config = write_config(tmp_path, stack1, more=f'{receiver}owners = ["payments"]\n')

@@ -77,7 +77,7 @@ def test_partitions_that_were_added_to_the_input_topic_are_reported_and_left_emp
     site.shows(f"{JOB}0", "VIOLATED")
 
 
-def test_a_site_whose_clock_the_brokers_reject_names_the_clock_and_resumes(serve, skewed, stack1, tmp_path):
+def test_site_reports_clock_skew_rejected_by_brokers_and_resumes(serve, skewed, stack1, tmp_path):
     config = write_config(tmp_path, stack1)
     serve.configs.add(config)
     site = skewed(config)

@@ -60,7 +60,7 @@ def report(drill: DrillFolder, site: SimulatedSite, work: Work) -> dict[str, Any
 
 
 @pytest.mark.parametrize("kind", ["planned", "cut"])
-def test_what_the_simulator_finds_sound_has_sound_figures(
+def test_report_of_a_simulated_failover_has_correct_measurements(
     kind: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     site, work = played(kind, monkeypatch)

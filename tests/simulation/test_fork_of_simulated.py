@@ -35,7 +35,7 @@ def report(site: SimulatedSite) -> dict[str, Any]:
     return report_of(takeover_of(site.genesis, control.commands), histories)
 
 
-def test_what_a_site_took_alone_was_offered_again_and_a_planned_takeover_leaves_nothing(
+def test_fork_report_has_no_open_records_after_switchover_or_failover(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     judged: list[SimulatedSite] = []

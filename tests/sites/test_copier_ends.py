@@ -15,7 +15,7 @@ from support.waiting import until
 TAKE_OVER = encode({"epoch": 2, "generation": 1, "number": 0, "op": "epoch", "site": "dr"})
 
 
-def test_a_planned_takeover_is_the_last_thing_that_is_copied(sites: Callable[..., SiteCase]) -> None:
+def test_copier_exits_after_copying_the_switchover(sites: Callable[..., SiteCase]) -> None:
     here = sites(log_time="events")
     work = Workload(borg_rows(100))
     here.launch("reconciler", "--lease-ms", "1000")
@@ -34,7 +34,7 @@ def test_a_planned_takeover_is_the_last_thing_that_is_copied(sites: Callable[...
     assert end_offsets(here.dr.kafka, here.dr.names.topic("input")) == before
 
 
-def test_a_forced_takeover_ends_the_copy_at_once(sites: Callable[..., SiteCase]) -> None:
+def test_forced_failover_stops_the_copier_immediately(sites: Callable[..., SiteCase]) -> None:
     here = sites(log_time="events")
     copier = here.copier()
     copier.wait_for_line("ready")

@@ -66,7 +66,7 @@ def has_passed_all(site: OpenSite) -> bool:
         ("told", False, "dr", "done", 1),
     ],
 )
-def test_an_order_has_its_effect_once_at_most(
+def test_action_request_takes_effect_at_most_once(
     sites: Callable[..., SiteCase], step: str, knows_keys: bool, goes_on: str, state: str, requests: int
 ) -> None:
     here = sites(sources=("canonical",))

@@ -15,7 +15,7 @@ from support.waiting import until
 
 
 @pytest.mark.chaos
-def test_what_mirror_maker_copies_is_proved_all_the_same(sites: Callable[..., SiteCase]) -> None:
+def test_copy_made_by_mirror_maker_verifies(sites: Callable[..., SiteCase]) -> None:
     here = sites(fed_by="mirror")
     work = Workload(borg_rows(300))
     here.launch("reconciler", "--lease-ms", "1000")

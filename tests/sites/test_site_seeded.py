@@ -57,7 +57,7 @@ def holds_the_rest(here: SiteCase, site: OpenSite, partition: int) -> bool:
     return True
 
 
-def test_an_empty_site_begins_with_the_verified_state_of_the_other(sites: Callable[..., SiteCase]) -> None:
+def test_empty_site_is_seeded_from_the_verified_state_of_the_other(sites: Callable[..., SiteCase]) -> None:
     here = sites(digest_every=50)
     work = Workload(borg_rows(400))
     standby = here.launch("reconciler", "--site", "dr", "--flush-ms", "0")
@@ -103,7 +103,7 @@ def test_an_empty_site_begins_with_the_verified_state_of_the_other(sites: Callab
 
 
 @pytest.mark.parametrize("step", ["seed.log:1", pytest.param("seed.state:2", marks=pytest.mark.chaos)])
-def test_a_beginning_that_was_cut_off_is_made_again(sites: Callable[..., SiteCase], step: str) -> None:
+def test_interrupted_seeding_restarts(sites: Callable[..., SiteCase], step: str) -> None:
     here = sites(digest_every=50)
     work = Workload(borg_rows(400))
     load, _ = aged(here, work)
@@ -119,7 +119,7 @@ def test_a_beginning_that_was_cut_off_is_made_again(sites: Callable[..., SiteCas
     await_equal(here, here.copier())
 
 
-def test_no_site_begins_with_a_state_that_was_changed(sites: Callable[..., SiteCase]) -> None:
+def test_seeding_rejects_a_corrupted_state(sites: Callable[..., SiteCase]) -> None:
     here = sites(digest_every=50)
     work = Workload(borg_rows(400))
     _, leader = aged(here, work)

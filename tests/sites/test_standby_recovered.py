@@ -10,7 +10,7 @@ from support.cases.workload import Workload, borg_rows
 from support.waiting import until
 
 
-def test_a_standby_goes_on_from_its_own_state(sites: Callable[..., SiteCase]) -> None:
+def test_standby_recovers_from_its_own_saved_state(sites: Callable[..., SiteCase]) -> None:
     here = sites(digest_every=50)
     work = Workload(borg_rows(400))
     load = here.feed_load(work, each=4)

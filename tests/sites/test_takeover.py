@@ -35,7 +35,9 @@ def running(here: SiteCase, work: Workload) -> tuple[Load, list[Running]]:
     return load, near
 
 
-def test_a_site_is_lost_with_its_brokers_and_comes_back(sites: Callable[..., SiteCase], stack1: Stack) -> None:
+def test_failover_after_broker_loss_recovers_events_when_they_return(
+    sites: Callable[..., SiteCase], stack1: Stack
+) -> None:
     here = sites()
     work = Workload(borg_rows(300))
     load, near = running(here, work)
@@ -58,7 +60,7 @@ def test_a_site_is_lost_with_its_brokers_and_comes_back(sites: Callable[..., Sit
     here.finality("site", "fork").assert_exits(0)
 
 
-def test_a_site_that_goes_on_after_it_was_replaced_ends_and_nothing_of_it_counts(
+def test_replaced_site_that_keeps_running_is_fenced_and_ignored(
     sites: Callable[..., SiteCase],
 ) -> None:
     here = sites()
@@ -110,7 +112,7 @@ def test_a_replaced_site_is_an_archive_even_if_it_certified_the_failover(sites: 
     assert ["failback --prepare" in debt["why"] for debt in first["debts"]] == [True]
 
 
-def test_a_takeover_that_is_killed_again_and_again_goes_on(sites: Callable[..., SiteCase]) -> None:
+def test_repeatedly_killed_switchover_resumes_and_completes(sites: Callable[..., SiteCase]) -> None:
     here = sites()
     work = Workload(borg_rows(300))
     load, _ = running(here, work)
@@ -128,7 +130,7 @@ def test_a_takeover_that_is_killed_again_and_again_goes_on(sites: Callable[..., 
     assert {read_control(site.kafka, site.names).last for site in (here.site, here.dr)} == {(2, 0)}
 
 
-def test_a_planned_takeover_and_back_in_the_same_topics(sites: Callable[..., SiteCase]) -> None:
+def test_switchover_and_back_reuses_the_same_topics(sites: Callable[..., SiteCase]) -> None:
     here = sites()
     work = Workload(borg_rows(300))
     load, near = running(here, work)
@@ -157,7 +159,7 @@ def test_a_planned_takeover_and_back_in_the_same_topics(sites: Callable[..., Sit
     until(follows, "the copy in the first direction again")
 
 
-def test_after_a_fork_the_first_site_goes_on_in_new_topics(sites: Callable[..., SiteCase]) -> None:
+def test_failback_after_a_fork_uses_a_new_topic_generation(sites: Callable[..., SiteCase]) -> None:
     here = sites()
     work = Workload(borg_rows(300))
     load, near = running(here, work)

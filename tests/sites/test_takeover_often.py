@@ -55,7 +55,7 @@ def test_the_new_site_certifies_soon_after_the_command(sites: Callable[..., Site
     print(f"command to first certified entry: p50 {median(times)} ms, p95 {slowest:.0f} ms; not copied: {missing}")
 
 
-def test_there_and_back_twice_under_load(sites: Callable[..., SiteCase]) -> None:
+def test_two_switchover_round_trips_under_load(sites: Callable[..., SiteCase]) -> None:
     here = sites()
     work = Workload(borg_rows(20_000))
     started(here)

@@ -91,7 +91,7 @@ def test_redis_is_frozen_killed_and_comes_back(stack1: Stack) -> None:
     assert client.ping()
 
 
-def test_a_broker_that_gives_up_is_explained_by_the_cause_not_by_what_follows(tmp_path: Path) -> None:
+def test_broker_startup_failure_reports_the_root_cause(tmp_path: Path) -> None:
     with pytest.raises(DependencyError) as caught:
         Stack.start(tmp_path, "bad", with_dr=False, overrides={"metric.reporters": "no.such.Reporter"}, deadline_s=180)
     message = str(caught.value)
@@ -101,7 +101,7 @@ def test_a_broker_that_gives_up_is_explained_by_the_cause_not_by_what_follows(tm
     assert not [process for process in recorded(tmp_path / "bad") if process.pid is not None]
 
 
-def test_a_folder_formatted_without_the_tool_holds_what_the_tool_writes(tmp_path: Path) -> None:
+def test_direct_formatting_matches_the_kafka_storage_tool(tmp_path: Path) -> None:
     jars = [tmp_path / "jars" / jar.name for jar in load_lock().jars]
     jars[0].parent.mkdir()
     for jar in jars:

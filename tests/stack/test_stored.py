@@ -362,7 +362,7 @@ def check_open_job_commands(folder: Path) -> None:
 
 
 @pytest.mark.parametrize("version", SAMPLES)
-def test_a_released_store_opens_whole_and_goes_on(version: str, outside_data: Path, tmp_path: Path) -> None:
+def test_released_store_opens_intact_and_its_services_resume(version: str, outside_data: Path, tmp_path: Path) -> None:
     """The drill report of a sample needs no server: see `tests/unit/released/test_released_drill.py`."""
     sample = SAMPLES[version]
     stored = outside_data / "stored" / version

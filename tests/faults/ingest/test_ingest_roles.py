@@ -12,7 +12,7 @@ from support.cases.workload import Workload, borg_rows
 from support.waiting import until
 
 
-def test_ingest_ends_where_another_site_becomes_active(case: Callable[..., Case]) -> None:
+def test_ingest_exits_when_another_site_becomes_active(case: Callable[..., Case]) -> None:
     work = Workload(borg_rows(40))
     here = case(log_time="events")
     load = here.raw_load(work)

@@ -83,7 +83,7 @@ def operations_tried(address: str, folder: Path, *words: str) -> int:
     return int(count)
 
 
-def test_every_answer_of_the_service_is_as_the_document_says(stack1: Stack, tmp_path: Path) -> None:
+def test_responses_conform_to_the_openapi_document(stack1: Stack, tmp_path: Path) -> None:
     document = json.loads(DOCUMENT.read_text("utf-8"))
     with closing(ServedSite(stack1, tmp_path, guarded=True)) as site:
         assert site.request("openapi.json") == document
@@ -97,7 +97,7 @@ def test_every_answer_of_the_service_is_as_the_document_says(stack1: Stack, tmp_
     assert count == sum(len(row) for path, row in document["paths"].items() if not path.startswith(OPERATIONS)) - 1
 
 
-def test_every_operation_responds_as_the_document_says(stack1: Stack, tmp_path: Path) -> None:
+def test_operation_routes_conform_to_the_openapi_document(stack1: Stack, tmp_path: Path) -> None:
     """Most of these requests read from Kafka, so there are fewer for each route."""
     words = (f"--include-path-regex=^{OPERATIONS}", "--phases=fuzzing", "--max-examples=8")
     with closing(ServedSite(stack1, tmp_path, guarded=True)) as site:
@@ -106,7 +106,7 @@ def test_every_operation_responds_as_the_document_says(stack1: Stack, tmp_path: 
     assert count == sum(path.startswith(OPERATIONS) for path in json.loads(DOCUMENT.read_text("utf-8"))["paths"])
 
 
-def test_a_stream_begins_as_the_document_says(tmp_path: Path) -> None:
+def test_stream_route_conforms_to_the_openapi_document(tmp_path: Path) -> None:
     """Schemathesis waits for the end of each answer, and only a service that is stopping ends its streams."""
     with closing(ApiCase(tmp_path, model_events(), 1)) as case:
         case.read()

@@ -14,7 +14,7 @@ from support.servers.kafka_case import fresh_name
 from support.waiting import until
 
 
-def test_a_token_counts_at_both_sites_until_it_is_removed(stack1: Stack, tmp_path: Path) -> None:
+def test_token_is_valid_at_both_sites_until_it_is_removed(stack1: Stack, tmp_path: Path) -> None:
     config = tmp_path / "finality.toml"
     sites = "".join(
         f'[sites.{site}.kafka]\n"bootstrap.servers" = "{stack1.cluster(site).bootstrap}"\n'

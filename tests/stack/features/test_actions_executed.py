@@ -53,7 +53,7 @@ def site(stack1: Stack, tmp_path: Path) -> Iterator[ServedSite]:
     made.close()
 
 
-def test_a_failed_job_is_run_again_and_its_history_says_why_and_how(site: ServedSite) -> None:
+def test_failed_job_is_rerun_and_its_history_shows_the_action(site: ServedSite) -> None:
     (site.folder / "nightly.yaml").write_text(CONTRACT)
     site.command("contracts", "apply", str(site.folder / "nightly.yaml"))
     event = {"job": JOB, "phase": "FAILED", "attempt": 1, "at": int(time.time())}  # An old run gets no action.

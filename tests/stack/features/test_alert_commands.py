@@ -20,7 +20,7 @@ from support.waiting import until
 from support.web.alert_receivers import SECRET, WebhookServer
 
 
-def test_a_silence_holds_an_alert_until_it_is_taken_back(stack1: Stack, tmp_path: Path) -> None:
+def test_silence_suppresses_an_alert_until_it_is_removed(stack1: Stack, tmp_path: Path) -> None:
     server = WebhookServer(lambda: time.time_ns() // 10**6)
     config = tmp_path / "finality.toml"
     sites = "".join(

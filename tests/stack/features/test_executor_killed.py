@@ -68,7 +68,7 @@ def site(stack1: Stack, tmp_path: Path, target: ActionTarget) -> Iterator[Served
     made.close()
 
 
-def test_each_order_counts_once_whoever_dies(site: ServedSite, target: ActionTarget) -> None:
+def test_each_action_request_takes_effect_once_despite_executor_kills(site: ServedSite, target: ActionTarget) -> None:
     slow: Slow = target.answer  # type: ignore[assignment]
     (site.folder / "nightly.yaml").write_text(CONTRACT)
     site.command("contracts", "apply", str(site.folder / "nightly.yaml"))

@@ -78,7 +78,7 @@ def told(address: str, fleet: str = "far") -> float:
     return float(answer.metricValues[0].metricValueFloat)
 
 
-def test_jobs_that_wait_bring_workers_and_decisions_say_why(site: ServedSite, stack1: Stack) -> None:
+def test_pending_jobs_scale_the_fleet_and_decisions_give_the_reason(site: ServedSite, stack1: Stack) -> None:
     (port,) = choose_ports(1)
     scaler = site.run("scaler", "--listen", f"127.0.0.1:{port}")
     fleet = site.run("fleet")

@@ -27,7 +27,7 @@ def legs(notes: Notes) -> dict[str, int]:
     return {name: pet.legs for name, pet in notes.all("pet", Pet, time.time_ns()).items()}
 
 
-def test_each_site_alone_has_what_was_said_at_both(stack1: Stack) -> None:
+def test_each_site_stores_the_notes_written_at_both(stack1: Stack) -> None:
     names = Names.of(fresh_name())
     sites = {
         site: KafkaSettings.of({"bootstrap.servers": stack1.cluster(site).bootstrap}) for site in ("primary", "dr")

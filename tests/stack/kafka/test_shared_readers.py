@@ -40,7 +40,7 @@ def values(reader, count):
     return [record.value for record in drain(reader, count)]
 
 
-def test_both_get_new_records_with_their_headers_and_one_can_seek(kafka, topic, readers):
+def test_shared_readers_get_records_with_headers_and_seek_independently(kafka, topic, readers):
     kafka.fill(topic, [b"3"], headers=[("name", b"value")])
     assert [list(drain(reader, 1)[0].headers) for reader in readers] == [[("name", b"value")]] * 2
     readers[0].seek(0, 2)
@@ -55,7 +55,7 @@ def test_a_shared_client_that_silently_stops_fetching_is_replaced(kafka, topic, 
     assert [values(reader, 1) for reader in readers] == [[b"3"]] * 2
 
 
-def test_both_notice_a_recreated_topic(kafka, topic, readers):
+def test_both_readers_detect_a_recreated_topic(kafka, topic, readers):
     kafka.delete(topic)
     kafka.create(topic, 1, {})
     kafka.fill(topic, [b"other"])

@@ -66,7 +66,7 @@ def test_the_test_alert_reaches_the_receiver_behind_alertmanager(tmp_path):
     assert alert["annotations"]["summary"].startswith("TEST, nothing is wrong")
 
 
-def test_an_incident_gives_alertmanager_a_mail_server_and_a_webhook_one_opening_each(tmp_path, monkeypatch):
+def test_incident_opens_once_each_in_alertmanager_mail_and_webhook(tmp_path, monkeypatch):
     mail = Controller(Inbox(), hostname="127.0.0.1", port=choose_ports(1)[0], ready_timeout=60)
     mail.start()
     route = {"group_by": ["..."], "group_wait": "1s", "group_interval": "1s"}

@@ -13,7 +13,7 @@ BEFORE = "acme/canonical/prod/nightly/1"
 AFTER = "acme/canonical/prod/nightly/2"
 
 
-def test_a_filling_disk_is_named(disk, hook, tmp_path):
+def test_full_disk_raises_an_alert_and_the_site_resumes_afterwards(disk, hook, tmp_path):
     settings = disk.folder / "finality.toml"
     receiver = f'[alerts.receivers.hook]\nkind = "webhook"\nurl = "{hook.url}/hook"\nkey = "{SECRET}"\n'
     settings.write_text(f'{receiver}causes = ["SYSTEM"]\n')

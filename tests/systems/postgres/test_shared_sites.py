@@ -60,7 +60,7 @@ def run(tmp_path):
         yield started
 
 
-def test_events_are_certified_while_the_database_is_away_or_dropped(postgres, configure, serve, tmp_path):
+def test_events_are_certified_while_the_database_is_down_or_dropped(postgres, configure, serve, tmp_path):
     config = configure("primary")
     site = serve(config)
     site.runs(*ACTIVE, "indexer")

@@ -123,7 +123,7 @@ def test_the_longest_names_and_labels_fit_into_the_indexes(index, jobs):
     assert len(jobs.members("acme", name, 9)) == 1
 
 
-def test_queries_fail_clearly_while_the_server_is_away_and_work_again_afterwards(postgres, index, jobs):
+def test_queries_fail_clearly_during_an_outage_and_recover_afterwards(postgres, index, jobs):
     Writer(index).write("a")
     assert jobs.counts(JobQuery()).total() == 1
     with postgres.frozen(), pytest.raises(Retry, match=r"^the job index in PostgreSQL is unavailable"):
@@ -140,7 +140,7 @@ def test_a_slow_query_is_cancelled(index, jobs):
         jobs.ask(lambda base: base.execute("select pg_sleep(100)"))
 
 
-def test_a_wrong_password_is_named_in_one_line(index, monkeypatch):
+def test_wrong_password_gives_a_one_line_error(index, monkeypatch):
     monkeypatch.setenv("PGPASSWORD", "not-the-password")
     with pytest.raises(IndexUnusable, match=r"^[^\n]*password authentication failed[^\n]*PGPASSWORD$"):
         Writer(index)

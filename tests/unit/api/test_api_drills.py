@@ -8,7 +8,7 @@ from finality.api.caller_identity import Principal
 from support.api.api_case import ApiCase
 
 
-def test_a_report_is_shown_to_who_sees_all_tenants(tmp_path: Path) -> None:
+def test_report_is_visible_only_to_callers_with_all_tenants(tmp_path: Path) -> None:
     folder = tmp_path / "drills" / "2026-03-10 #1"
     folder.mkdir(parents=True)
     (folder / "report.html").write_text("<!doctype html><title>A drill</title>")

@@ -51,7 +51,7 @@ def said(client: TestClient[Any], job: str, part: str, **headers: str) -> Any:
     return client.get(f"/api/v1/jobs/{job}/{part}", headers=headers)
 
 
-def test_orders_of_a_job_are_listed_the_newest_first(client: TestClient[Any], notes: Notes) -> None:
+def test_action_requests_of_a_job_are_listed_newest_first(client: TestClient[Any], notes: Notes) -> None:
     later = msgspec.structs.replace(DONE, attempt=2, state="begun", begun=DONE.begun + 5000, ended=0, answer="")
     for ident, done in (("a", DONE), ("b", later), ("c", msgspec.structs.replace(DONE, job=ENDED))):
         notes.put_note(note_key(ORDER, ident), msgspec.to_builtins(done), time.time_ns())

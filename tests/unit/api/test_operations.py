@@ -52,7 +52,7 @@ def test_each_method_of_the_client_sends_a_valid_request(tmp_path):
 
 
 @pytest.mark.parametrize("operation", all_operations(), ids=lambda operation: operation.path)
-def test_an_implementation_takes_and_returns_what_its_declaration_says(operation):
+def test_implementation_signature_matches_its_declaration(operation):
     function = resolve_name(operation.implementation)
     declared = inspect.signature(operation.declaration).parameters
     own = list(inspect.signature(function).parameters.values())[2:]

@@ -40,7 +40,7 @@ def say(notes, ident, number, at):
     notes.put_note(note_key("kind", ident), {"n": number}, at)
 
 
-def test_a_note_reaches_the_topic_and_other_views_only_when_their_owners_follow():
+def test_note_propagates_only_when_views_call_follow():
     hub = NotesHub(Topic)
     one = hub.view()
     other = hub.view()
@@ -53,7 +53,7 @@ def test_a_note_reaches_the_topic_and_other_views_only_when_their_owners_follow(
     assert seen(other) == seen(hub.view()) == {"a": 1}
 
 
-def test_the_latest_note_wins_in_every_view_whoever_wrote_it():
+def test_latest_note_wins_in_every_view_regardless_of_writer():
     hub = NotesHub(Topic)
     one = hub.view()
     other = hub.view()

@@ -77,7 +77,7 @@ def test_a_rebuild_that_helps_raises_no_alert_and_the_next_stall_starts_afresh(p
     assert process.alerts == []
 
 
-def test_the_moves_of_a_restart_do_not_hide_a_stall(process):
+def test_brief_progress_after_restart_does_not_hide_a_stall(process):
     for _ in range(2):
         process.run(10, process.moving)
         process.run(64, STUCK)

@@ -51,7 +51,7 @@ def in_one_batch(writer, changes):
         ([FAILED, CANCELLED], "CANCELLED", ""),
     ],
 )
-def test_the_order_of_reading_makes_no_difference(tmp_path, read, entries, outcome, miss):
+def test_outcome_and_miss_are_independent_of_read_order(tmp_path, read, entries, outcome, miss):
     with closing(IndexWriter(open_tables(tmp_path / "i", "h"))) as writer:
         read(writer, [change_of_entry(entry, number) for number, entry in enumerate(entries, 1)])
     with closing(IndexReader(tmp_path / "i")) as jobs:

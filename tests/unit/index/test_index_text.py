@@ -65,7 +65,7 @@ def reader(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[IndexRea
         '"',
     ],
 )
-def test_a_text_finds_what_has_it(reader: IndexReader, text: str) -> None:
+def test_text_search_finds_all_keys_with_the_substring(reader: IndexReader, text: str) -> None:
     every = [f"acme/dbt/prod/job/{name}" for name in [*IDS, *map(str, range(1000, 1100))]]
     wanted = {key for key in every if text_of(text).lower() in key.lower()}
     rows, after = reader.page(JobQuery(text=text_of(text)), 1000)
@@ -76,7 +76,7 @@ def test_a_text_finds_what_has_it(reader: IndexReader, text: str) -> None:
 
 @pytest.mark.parametrize("text", ["", "10", "3"])
 @pytest.mark.parametrize("each", [1, 7, 20])
-def test_pages_of_a_time_and_a_text_have_each_job_once(reader: IndexReader, text: str, each: int) -> None:
+def test_paging_with_time_and_text_filters_returns_each_job_once(reader: IndexReader, text: str, each: int) -> None:
     names = [*IDS, *map(str, range(1000, 1100))]
     pages = reader.every(JobQuery(text=text, since=9, until=99), 60, each)
     assert [row.number for page in pages for row in page] == [n for n in range(98, 8, -1) if text in names[n]]
@@ -90,7 +90,7 @@ def test_a_text_finds_no_job_of_another_tenant(tmp_path: Path, reader: IndexRead
     assert [row.entry for row in reader.page(JobQuery(frozenset({"umbra"}), text="prod"), 50)[0]] == [entry]
 
 
-def test_another_history_drops_what_the_file_had(tmp_path: Path) -> None:
+def test_index_is_cleared_when_the_history_changes(tmp_path: Path) -> None:
     for history, names in (("one", ["a", "b"]), ("two", ["c"])):
         writer = IndexWriter(open_tables(tmp_path / "i", history))
         writer.write([said(name, number) for number, name in enumerate(names)], {})

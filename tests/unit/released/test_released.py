@@ -33,14 +33,14 @@ def present(part: str) -> Any:
 
 
 @pytest.mark.parametrize(("release", "part"), [(release, part) for part in PARTS for release in releases_with(part)])
-def test_nothing_of_a_release_is_gone(release: str, part: str) -> None:
+def test_no_breaking_changes_since_any_release(release: str, part: str) -> None:
     """New things are welcome; a wrong result that was corrected is taken from the record, with its reason."""
     assert RECORDS[release][part]
     assert list(breaking_changes(RECORDS[release][part], present(part))) == []
 
 
 @pytest.mark.parametrize("release", releases_with("modules"))
-def test_names_that_programs_import_are_there(release: str) -> None:
+def test_released_names_are_still_importable(release: str) -> None:
     modules: dict[str, list[str]] = RECORDS[release]["modules"]
     assert [f"{name}.{own}" for name, all_own in modules.items() for own in all_own if not _has(name, own)] == []
 
@@ -71,7 +71,7 @@ def _has(module: str, name: str) -> bool:
     return hasattr(import_module(module), name)
 
 
-def test_an_old_path_is_the_new_module() -> None:
+def test_old_import_path_aliases_the_new_module() -> None:
     """A second copy would have classes of its own, which `except` and `isinstance` do not know."""
     assert {old: new for old, new in MODULES.items() if import_module(old) is not import_module(new)} == {}
     assert import_module("finality.core.ports").__spec__.name == "finality.core.interfaces"
@@ -96,12 +96,12 @@ def test_the_child_of_a_moved_package_is_loaded_once(package: str, child: str, n
     assert import_module(f"finality.{package}.{child}") is module
 
 
-def test_a_moved_package_has_no_unknown_children() -> None:
+def test_unknown_submodule_of_moved_package_is_not_found() -> None:
     with pytest.raises(ModuleNotFoundError, match=r"finality\.alerting\.nothing"):
         import_module("finality.alerting.nothing")
 
 
-def test_an_old_name_is_the_new_thing() -> None:
+def test_old_name_aliases_the_renamed_object() -> None:
     for module, names in NAMES.items():
         for old, place in names.items():
             home, _, new = place.rpartition(":")
@@ -150,6 +150,6 @@ def test_implementations_with_the_old_method_names_are_still_called() -> None:
         ([{"name": "a", "b": 1}], [{"name": "c"}, {"name": "a", "b": 2}], 1),
     ],
 )
-def test_what_is_gone_or_another_is_named(was: Any, now: Any, count: int) -> None:
+def test_removed_or_changed_items_are_reported_as_breaking(was: Any, now: Any, count: int) -> None:
     """A comparison that finds nothing proves nothing."""
     assert len(list(breaking_changes(was, now))) == count

@@ -122,7 +122,7 @@ def run(loop: Reconciler, clock: Clock, seconds: int) -> None:
         loop.step()
 
 
-def test_it_wakes_seldom_and_shows_its_clock(quiet):
+def test_idle_reconciler_wakes_rarely_and_keeps_publishing_its_clock(quiet):
     loop, clock, reader, ledger = quiet
     reader.waits = 0
     ledger.times.clear()
@@ -135,7 +135,7 @@ def test_it_wakes_seldom_and_shows_its_clock(quiet):
     assert max(later - at for at, later in pairwise(told)) <= 1.5 * SECOND
 
 
-def test_a_record_is_read_as_it_comes(quiet):
+def test_idle_reconciler_reads_a_new_record_immediately(quiet):
     loop, clock, reader, _ = quiet
     due = clock.now // 1_000_000 + 1_234
     reader.records = [Record(2, 1, None, b'{"at":"7"}', (), due)]

@@ -28,7 +28,7 @@ def bearer(text: str) -> dict[str, str]:
 
 
 @pytest.mark.parametrize("role", GRADES)
-def test_a_token_is_its_role_and_tenants_until_it_is_removed(case: GateCase, role: Grade) -> None:
+def test_token_grants_its_role_and_tenants_until_it_is_removed(case: GateCase, role: Grade) -> None:
     made = case.add(role)
     found = case.gate.principal(bearer(made.text), {})
     if role == "producer":
@@ -46,7 +46,7 @@ def test_a_token_is_its_role_and_tenants_until_it_is_removed(case: GateCase, rol
     assert case.gate.sender(bearer(made.text)) is None
 
 
-def test_only_the_very_text_of_a_token_counts(case: GateCase) -> None:
+def test_only_the_exact_token_is_accepted_and_its_secret_is_not_stored(case: GateCase) -> None:
     made = case.add("admin")
     other = case.add("admin")
     mixed = f"finality_{made.id}_{other.text[-64:]}"
@@ -60,7 +60,7 @@ def test_only_the_very_text_of_a_token_counts(case: GateCase) -> None:
     assert not any(made.text[-64:].encode() in value for value in kept), "and never a secret"
 
 
-def test_a_token_ends_on_its_day_and_its_session_with_it(case: GateCase) -> None:
+def test_session_expires_with_its_token(case: GateCase) -> None:
     made = case.add("reader", ends=case.now + DAY_NS // 24)
     found = case.gate.sign_in(made.text)
     assert found is not None
@@ -72,7 +72,7 @@ def test_a_token_ends_on_its_day_and_its_session_with_it(case: GateCase) -> None
     assert case.gate.principal(AT_HOME, {COOKIE: found.text}) is None
 
 
-def test_a_session_ends_by_itself_by_its_end_and_with_its_token(case: GateCase) -> None:
+def test_session_ends_on_sign_out_timeout_or_token_removal(case: GateCase) -> None:
     made = case.add("operator")
     first, second = (case.gate.sign_in(made.text) for _ in range(2))
     assert first is not None
@@ -89,7 +89,7 @@ def test_a_session_ends_by_itself_by_its_end_and_with_its_token(case: GateCase) 
     assert case.gate.principal(AT_HOME, {COOKIE: second.text}) is None
 
 
-def test_a_session_that_cannot_be_kept_is_none_and_a_producer_gets_none(case: GateCase) -> None:
+def test_sign_in_fails_for_producers_and_when_storage_is_down(case: GateCase) -> None:
     assert case.gate.sign_in(case.add("producer").text) is None
     assert case.gate.sign_in("nothing") is None
     made = case.add("reader")
@@ -114,7 +114,9 @@ def test_a_session_that_cannot_be_kept_is_none_and_a_producer_gets_none(case: Ga
         ({"origin": "null"}, False),
     ],
 )
-def test_a_cookie_counts_for_our_own_pages_only(case: GateCase, headers: dict[str, str], counts: bool) -> None:
+def test_session_cookie_is_valid_only_for_same_origin_requests(
+    case: GateCase, headers: dict[str, str], counts: bool
+) -> None:
     made = case.add("admin")
     found = case.gate.sign_in(made.text)
     assert found is not None
@@ -124,7 +126,7 @@ def test_a_cookie_counts_for_our_own_pages_only(case: GateCase, headers: dict[st
     assert case.gate.principal(with_token, {}) is not None, "no page can send a token that it does not know"
 
 
-def test_who_is_on_the_machine_may_do_everything_until_there_is_a_token() -> None:
+def test_local_callers_have_full_access_until_a_token_exists() -> None:
     case = GateCase(is_local=True)
     for host in ("127.0.0.1:8080", "localhost", "[::1]:80"):
         assert case.gate.principal({"host": host}, {}) == EVERYBODY
@@ -147,12 +149,12 @@ def test_who_is_on_the_machine_may_do_everything_until_there_is_a_token() -> Non
     case.gate.close()
 
 
-def test_an_api_that_listens_elsewhere_lets_nobody_in_without_a_token(case: GateCase) -> None:
+def test_non_local_api_requires_a_token(case: GateCase) -> None:
     assert case.gate.principal(AT_HOME, {}) is None
     assert case.gate.sender(AT_HOME) is None
 
 
-def test_tools_that_can_only_send_a_password_send_events_with_it(case: GateCase) -> None:
+def test_basic_auth_is_accepted_only_for_sending_events(case: GateCase) -> None:
     made = case.add("producer", None)
     basic = {"authorization": "Basic " + base64.b64encode(f"ci:{made.text}".encode()).decode()}
     assert case.gate.sender(basic) == Principal("producer of None", "reader", None)
@@ -162,7 +164,7 @@ def test_tools_that_can_only_send_a_password_send_events_with_it(case: GateCase)
         assert case.gate.sender({"authorization": wrong}) is None
 
 
-def test_the_last_use_is_told_once_an_hour_and_brings_no_token_back(case: GateCase) -> None:
+def test_last_use_is_recorded_hourly_and_never_revives_a_token(case: GateCase) -> None:
     made = case.add("reader")
 
     def use() -> int:

@@ -78,6 +78,6 @@ def test_a_claim_name_may_contain_dots(path, claims):
         ),
     ],
 )
-def test_a_wrong_setting_is_named(tmp_path, text, message):
+def test_invalid_setting_is_reported(tmp_path, text, message):
     with pytest.raises(UsageError, match=message):
         loaded(tmp_path, text)

@@ -85,7 +85,7 @@ def last_words(case: Case) -> dict[str, tuple[int, str]]:
     return found
 
 
-def test_a_stream_begins_with_the_filter_and_leaves_no_outcome_between_it_and_what_follows(case: Case) -> None:
+def test_initial_filter_and_later_updates_cover_every_outcome(case: Case) -> None:
     case.read(len(case.api.records) // 2)
     updates = case.watch(outcomes=True)
     layers: dict[int, Layer] = {}
@@ -114,7 +114,7 @@ def test_a_stream_begins_with_the_filter_and_leaves_no_outcome_between_it_and_wh
     ]
 
 
-def test_others_see_neither_jobs_nor_their_filter(case: Case) -> None:
+def test_other_tenants_see_neither_jobs_nor_their_filter(case: Case) -> None:
     case.read()
     key, (number, outcome) = next(iter(last_words(case).items()))
     found = case.job(key)

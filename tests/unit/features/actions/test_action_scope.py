@@ -62,7 +62,7 @@ def test_own_unowned_and_literal_namespaces_need_no_scope(target):
     assert run(target, "kubernetes: {url: 'URL', namespace: blue, copy: true}").ok
 
 
-def test_a_scope_decides_on_each_value(target):
+def test_a_scope_is_checked_for_each_value(target):
     assert run(target, SCOPED, "blue").ok
     assert run(target, SCOPED, "acme-etl").ok
     for namespace, name in (("acme", "migrate"), ("blue2", "migrate"), ("blue", "drop")):

@@ -20,7 +20,7 @@ def test_an_action_that_starts_no_rerun_ends_the_wait_and_is_not_repeated(tmp_pa
         assert (tmp_path / "tickets").read_text() == "\n"
 
 
-def test_the_two_answers_end_the_wait_without_opening_the_breaker(watched):
+def test_a_success_then_a_failure_result_ends_the_wait_with_the_breaker_closed(watched):
     site = watched(db={"compensations": [{"on": "VIOLATED", "action": "ticket", "breaker": 2}]})
     for _ in range(4):
         job = site.run("db", "FAILED").job

@@ -54,7 +54,7 @@ def reason(folder, *entries, sent=(), is_rerun=True):
         (run_entry("a", 1, "", phase="FAILED"), ""),
     ],
 )
-def test_news_of_the_job_can_make_a_request_needless(tmp_path, entry, wanted):
+def test_a_later_entry_of_the_job_can_make_a_request_obsolete(tmp_path, entry, wanted):
     assert reason(tmp_path, entry | {"time": str(T0 + 2 * HOUR)}) == wanted
 
 
@@ -118,7 +118,7 @@ def case():
         yield made
 
 
-def test_a_separate_executor_asks_the_validator_and_stops_an_unmarked_series(case):
+def test_a_separate_executor_queries_the_validator_and_stops_an_unmarked_series(case):
     executor = case.begin(need=NeedCheck(lambda asked: ask_validator(case.notes.notes, asked, case.now), case))
     validator = Answerer(lambda asked: UNMARKED * asked.order.job.endswith("/1"), case.notes.notes, case)
     validator.step()

@@ -89,7 +89,7 @@ class Told:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("seed", "steps"), SEEDS)
-def test_opening_and_end_come_in_turn_and_the_last_state_is_known(seed: int, steps: int) -> None:
+def test_opened_and_resolved_alternate_and_the_final_state_is_delivered(seed: int, steps: int) -> None:
     told = Told(seed)
     acts = (
         [told.breaks] * 5 + [told.mends] * 4 + [told.waits] * 5 + [told.meets, told.refuses, told.hushes, told.restarts]

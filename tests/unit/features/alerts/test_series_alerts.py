@@ -175,7 +175,7 @@ def test_a_summary_survives_a_restart_resolves_last_and_hides_no_later_failure(s
     assert text.endswith("12 series of acme are OK again")
 
 
-def test_reminders_come_until_somebody_acknowledges(site):
+def test_reminders_repeat_until_the_alert_is_acknowledged(site):
     here = site(remindEvery="1h", groupBy="series")
     here.ends("billing", "VIOLATED", contract=NIGHTLY)
     here.case.run(5_000)
@@ -209,7 +209,7 @@ def test_a_silence_of_one_series_leaves_the_others_alone(site):
     assert here.sent() == [("opened", "ranking (acme) failed")]
 
 
-def test_imported_history_pages_nobody_but_events_delayed_by_an_outage_do(site):
+def test_imported_history_does_not_page_but_events_delayed_by_an_outage_do(site):
     here = site()
     here.case.now += 400 * HOUR
     here.outages.beat(here.case.now)

@@ -38,7 +38,7 @@ def add_slack(site):
     return server.texts
 
 
-def test_a_metric_is_given_with_its_value_and_its_recovery_is_good_news(watched):
+def test_a_metric_miss_shows_its_value_and_its_recovery_reads_as_ok(watched):
     site = watched(load=ROWS | {"alerts": {"groupBy": "series"}})
     site.end(site.start("load"), metrics={"rows": "0"})
     assert titles(site) == ["load (default) failed: wrote 0 rows; the contract requires more than 0"]
@@ -48,7 +48,7 @@ def test_a_metric_is_given_with_its_value_and_its_recovery_is_good_news(watched)
     assert title.endswith(": load (default) is OK again")
 
 
-def test_a_failed_run_has_its_host_and_no_requirement_that_only_follows(watched):
+def test_a_failed_run_shows_its_host_and_omits_implied_requirements(watched):
     site = watched(load=ROWS | {"owner": "ingest", "splitBy": ["host", "db"]})
     texts = add_slack(site)
     site.run("load", "FAILED", "default", message="OSError: disk full", labels={"host": "pg2", "db": "shop"})
@@ -57,7 +57,7 @@ def test_a_failed_run_has_its_host_and_no_requirement_that_only_follows(watched)
     assert [text.splitlines() for text in texts] == [[*lines, "Open in Finality"]]
 
 
-def test_a_slot_has_no_requirement_that_only_follows(watched):
+def test_a_missed_slot_omits_implied_requirements(watched):
     site = watched(load=ROWS | {"limits": {"runTime": "10m"}, "expect": {"cron": "0 3 * * *", "grace": "90s"}})
     texts = add_slack(site)
     sent(site, 4 * HOUR)
@@ -85,7 +85,7 @@ def test_the_deadline_of_a_run_that_started_late_counts_from_its_slot(watched):
     assert titles(site, 2 * MINUTE) == ["load (default) timed out: had not ended by its 03:14:10 UTC deadline"]
 
 
-def test_people_get_the_zone_of_the_schedule_and_no_tenant_while_programs_keep_both(watched):
+def test_slack_uses_the_schedule_zone_and_no_tenant_but_webhooks_use_utc(watched):
     site = watched(load={"expect": {"cron": "0 3 * * *", "zone": "Europe/Zurich", "grace": "90s"}})
     texts = add_slack(site)
     site.case.alerting.only_tenant = "default"
@@ -158,7 +158,7 @@ def test_the_stored_excerpt_of_real_output_has_the_same_error(path):
     assert described(problem(1, 0, message=output)).error == error_line(output)
 
 
-def test_an_error_budget_in_an_incident_has_its_figures(watched):
+def test_an_error_budget_in_an_incident_shows_its_counts_and_remainder(watched):
     site = watched(load={"objective": {"met": "95%"}})
     texts = add_slack(site)
     site.run("load", "FAILED")
@@ -213,7 +213,7 @@ def test_an_alert_that_is_only_held_against_flapping_sends_no_reminder():
         ("phase", "SUCCEEDED", "CONFLICT", "its reports contradict each other"),
     ],
 )
-def test_each_requirement_has_words(item, expected, actual, words):
+def test_each_unmet_requirement_has_a_description(item, expected, actual, words):
     assert unmet_in_words({item: expected}, {item: actual}) == [words]
 
 

@@ -51,7 +51,7 @@ def test_the_label_of_a_bad_series_is_a_cause_only_if_the_series_are_hidden():
 
 
 @pytest.mark.parametrize("is_sampled", [False, True])
-def test_the_figures_are_exact_counts(is_sampled, monkeypatch):
+def test_reported_counts_are_exact_with_or_without_sampling(is_sampled, monkeypatch):
     if is_sampled:
         monkeypatch.setattr(sample, "_MAX_MISSES", 150)
         monkeypatch.setattr(sample, "_MAX_MET", 300)
@@ -179,7 +179,7 @@ def test_a_label_is_not_confused_with_text_that_looks_like_it():
         ("FAILED, ExitCode 1:0", "FAILED, ExitCode 1:0"),
     ],
 )
-def test_a_pattern_hides_what_varies(message, pattern):
+def test_a_message_pattern_masks_variable_parts(message, pattern):
     assert message_pattern(message) == pattern
 
 

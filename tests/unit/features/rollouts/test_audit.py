@@ -79,7 +79,7 @@ def test_the_actor_is_the_caller_else_the_variable_else_the_user(monkeypatch):
     assert "@" in actor()
 
 
-def test_a_large_change_is_cut_and_says_so():
+def test_a_large_change_is_truncated_with_a_count_of_the_rest():
     notes = Notes()
     record_change(notes, "source", "shop", None, {f"field{n}": "x" * 10_000 for n in range(80)})
     (change,) = noted_changes(notes, time.time_ns())

@@ -52,7 +52,7 @@ def ours(delay_s: float) -> Controller:
     return controller
 
 
-def test_the_page_says_what_both_do() -> None:
+def test_the_documented_results_match_both_controllers() -> None:
     page = (ROOT / "docs/reference/EVIDENCE.md").read_text("utf-8")
     rows = re.findall(r"^\| ([\d.]+) s \| (\d+) %, (\S+?)(?: s)? \| (\d+) %, (\S+?)(?: s)? \|$", page, re.M)
     assert len(rows) == 3
@@ -63,7 +63,7 @@ def test_the_page_says_what_both_do() -> None:
 
 
 @pytest.mark.parametrize("delay_s", [0.1, 0.4, 0.8, 1.5, 3.0])
-def test_it_comes_to_rest_at_any_delay(delay_s: float) -> None:
+def test_the_controller_settles_at_any_delay(delay_s: float) -> None:
     overshoot, settled = answered(ours(delay_s), delay_s)
     assert overshoot < 10
     assert settled < 12
@@ -75,7 +75,7 @@ def test_gains_fall_with_the_delay() -> None:
     assert lowered(1.6) == pytest.approx(0.19)
 
 
-def test_nothing_piles_up_at_a_bound() -> None:
+def test_the_controller_does_not_wind_up_at_a_bound() -> None:
     """After a long time with far too few, it turns round at once."""
     controller = Controller(1.0, 0.0, 5.0)
     for _ in range(1_000):

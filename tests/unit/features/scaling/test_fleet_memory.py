@@ -23,7 +23,7 @@ def decided(after: int, says: str = "-", before: int = 10) -> Decision:
     return Decision(mode="STEADY", before=before, after=after, rules=(Rule("load", says, "x"),))  # type: ignore[arg-type]
 
 
-def test_the_same_refusal_is_kept_once_and_each_change() -> None:
+def test_identical_rejections_are_stored_once_and_every_change_is_stored() -> None:
     notes = InMemoryNotes()
     clock = Clock()
     memory = FleetMemory(notes, clock, "primary")
@@ -38,7 +38,7 @@ def test_the_same_refusal_is_kept_once_and_each_change() -> None:
     assert [row.after for _, _, row in decisions_in(notes.notes, clock.wall_ns())] == [12, 10, 10]
 
 
-def test_how_a_fleet_stands_says_since_when() -> None:
+def test_fleet_state_records_mode_change_time() -> None:
     notes = InMemoryNotes()
     clock = Clock()
     memory = FleetMemory(notes, clock, "primary")

@@ -44,7 +44,7 @@ def test_slots_whose_input_is_gone_are_listed_and_not_missed(site: Site, restart
     assert row.document()["unjudged"] == [{"first": "2024-10-04T01:00Z", "last": "2024-10-04T02:00Z", "slots": 2}]
 
 
-def test_a_validator_that_was_away_finds_real_misses_in_retained_input(site: Site) -> None:
+def test_a_validator_finds_real_misses_in_retained_input_after_downtime(site: Site) -> None:
     site.validator(expecting())
     site.pass_time(60)
     site.pass_time(60, runs=True)
@@ -71,7 +71,7 @@ def test_changing_a_contract_keeps_the_run_that_was_already_read(site: Site) -> 
     assert site.missed() == []
 
 
-def test_a_contract_that_is_applied_again_owes_nothing_from_in_between(site: Site) -> None:
+def test_a_reapplied_contract_expects_no_runs_from_while_it_was_removed(site: Site) -> None:
     running = site.validator(expecting())
     running.watch([])
     site.pass_time(300)
@@ -91,7 +91,7 @@ def test_a_run_with_a_far_date_counts_for_the_time_of_its_arrival(site: Site) ->
     assert site.missed() == []
 
 
-def test_no_far_date_makes_a_timetable_list_every_slot(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_extreme_date_does_not_make_a_timetable_enumerate_every_slot(monkeypatch: pytest.MonkeyPatch) -> None:
     slots = Schedule.slots
 
     def few_slots(*arguments: Any) -> Iterator[int]:

@@ -22,7 +22,7 @@ def contract(cron: str = "0 5 * * *", grace: str = "1h") -> Contract:
     return made
 
 
-def test_a_run_fills_the_slot_in_whose_time_it_begins_and_no_second_one() -> None:
+def test_a_run_fills_only_the_slot_in_whose_window_it_starts() -> None:
     table = Timetable(contract(), 0)
     assert table.began(StartedRun("early", 4 * HOUR + 30 * MINUTE)) == 5 * HOUR
     assert table.began(StartedRun("early", 29 * HOUR)) is None, "a retry is the same run"
@@ -34,7 +34,7 @@ def test_a_run_fills_the_slot_in_whose_time_it_begins_and_no_second_one() -> Non
     assert table.decide(126 * HOUR) == [101 * HOUR, 125 * HOUR]
 
 
-def test_nothing_is_missed_before_all_from_its_time_has_been_read() -> None:
+def test_a_slot_is_not_missed_until_the_input_for_its_window_has_been_read() -> None:
     table = Timetable(contract(), 0)
     assert table.decide(6 * HOUR - 1) == []
     assert table.began(StartedRun("just in time", 6 * HOUR)) == 5 * HOUR

@@ -79,7 +79,7 @@ def test_each_change_needs_its_role_and_tenant_and_is_audited(api):
     ]
 
 
-def test_the_excuse_stands_beside_the_unchanged_outcome(api):
+def test_excuse_is_returned_with_the_unchanged_outcome(api):
     ask, _ = api
     before = ask("reader", f"jobs/{JOB}/contract-state").json()
     excuse = ask("operator", "excuses", {"job": JOB, "reason": "the bank was closed"}).json()
@@ -119,7 +119,7 @@ def test_a_secret_in_a_reason_is_not_stored(api, path):
 
 
 @pytest.mark.parametrize("name", LIKE_SERVICES)
-def test_a_token_cannot_pass_for_a_service(api, name):
+def test_token_named_like_a_service_is_audited_as_api_caller(api, name):
     ask, notes = api
     assert ask(name, "excuses", {"job": JOB, "reason": "r"}).status_code == 200
     assert noted_changes(notes, 0)[-1].by == f"API caller {name}"

@@ -43,7 +43,7 @@ def refused(path: Path, error: type[FinalityError], says: str, key: str = SIGNER
     assert "\n" not in str(refusal.value)
 
 
-def test_what_is_no_report_is_refused(mine: DrillFolder, tmp_path: Path) -> None:
+def test_invalid_report_folder_is_rejected(mine: DrillFolder, tmp_path: Path) -> None:
     refused(tmp_path / "nowhere", UsageError, "is not a folder")
     refused(tmp_path, UsageError, "has no report.json")
     refused(mine.path, UsageError, "64 lower-case hex digits", key="key.pub")
@@ -63,7 +63,7 @@ def test_what_is_no_report_is_refused(mine: DrillFolder, tmp_path: Path) -> None
         refused(mine.path, UsageError, says)
 
 
-def test_without_raw_records_the_answer_is_no(mine: DrillFolder) -> None:
+def test_verification_fails_without_raw_records(mine: DrillFolder) -> None:
     raw = mine.path / "raw"
     raw.rename(mine.path / "other")
     refused(mine.path, Failed, "raw is missing")
@@ -99,14 +99,16 @@ def test_without_raw_records_the_answer_is_no(mine: DrillFolder) -> None:
         ),
     ],
 )
-def test_signed_records_that_are_none_have_their_line(mine: DrillFolder, name: str, text: str, says: str) -> None:
+def test_malformed_signed_records_are_reported_with_line_number(
+    mine: DrillFolder, name: str, text: str, says: str
+) -> None:
     packed = text.encode()
     (mine.path / name).write_bytes(gzip.compress(packed) if name.endswith(".gz") else packed)
     mine.sign_again()
     refused(mine.path, Failed, says)
 
 
-def test_a_file_that_ends_within_its_packing_is_named(mine: DrillFolder) -> None:
+def test_truncated_gzip_file_is_reported(mine: DrillFolder) -> None:
     path = mine.path / LOG
     path.write_bytes(path.read_bytes()[:-20])
     mine.sign_again()
@@ -156,7 +158,7 @@ def test_links_and_pipes_are_named_and_never_opened(mine: DrillFolder, tmp_path:
     refused(mine.path, UsageError, "is a link")
 
 
-def test_a_name_in_the_report_opens_nothing(mine: DrillFolder, tmp_path: Path) -> None:
+def test_path_listed_in_the_report_is_never_opened(mine: DrillFolder, tmp_path: Path) -> None:
     """Files are those that lie in the folder; one that is only named is missing, wherever its name leads."""
     (tmp_path / "secret").write_text("x")
     report = mine.sign({**_report(mine), "files": {**_report(mine)["files"], "../secret": "0" * 64}})

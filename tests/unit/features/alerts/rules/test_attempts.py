@@ -89,7 +89,7 @@ def test_lists_show_that_a_failure_outlasts_a_cancelled_attempt(watched, fold, c
     assert job_of(site.jobs.job(run.job)).state == state
 
 
-def test_jobs_show_tells_an_unavailable_history_from_an_empty_one(watched):
+def test_jobs_show_distinguishes_an_unavailable_history_from_an_empty_one(watched):
     run = watched(db=BY_SERIES).run("db", "SUCCEEDED")
     for history, is_marked in ((None, True), (SimpleNamespace(entries=[], trouble=""), False)):
         backend = MagicMock(**{"runs.find.return_value": FoundRun(run, 0, None, history)})

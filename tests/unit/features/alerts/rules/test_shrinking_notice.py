@@ -89,7 +89,7 @@ def test_a_slot_that_is_settled_before_the_notice_leaves_is_not_sent(case):
     assert case.servers["webhook"].requests == 0
 
 
-def test_each_series_of_one_slot_leaves_by_itself(case):
+def test_each_series_of_a_slot_leaves_the_notice_separately(case):
     for series in ("eu", "us"):
         leave_unjudged(case, "a", series, f"~{series}")
     assert listed(case, a=2) == [(["eu", "us"], "warning")]
