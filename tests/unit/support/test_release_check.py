@@ -23,7 +23,7 @@ from support.tree import ROOT, name_of, python_files, text_of, tree_of
 PARTS = release_parts()
 CHAOS = re.compile(r"\bmark\.chaos\b")
 PARAMETERS = {  # the chaos tests whose cases are divided among parts
-    "test_every_slip_is_noticed": lambda: [mutant.name for mutant in MUTANTS],
+    "test_every_mutant_is_detected": lambda: [mutant.name for mutant in MUTANTS],
     "test_an_upgrade_one_service_after_the_other_and_back": lambda: constant("compose/test_upgrade.py", "RELEASES"),
 }
 FLAKY = """

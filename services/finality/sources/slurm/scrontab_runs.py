@@ -53,7 +53,8 @@ class RecurringRuns:
     def run_of(self, row: Mapping[str, str]) -> str:
         """The submission time of the run that a row belongs to, as printed, or "" for a job's first run."""
         number, _, step = (row.get("JobID") or row.get("JobIDRaw", "")).partition(".")
-        job, submit = (row.get("Cluster", ""), number), _seconds(row.get("Submit", ""))
+        job = (row.get("Cluster", ""), number)
+        submit = _seconds(row.get("Submit", ""))
         last = self._last.get(job)
         if step:
             return last.run if last else ""
