@@ -58,9 +58,6 @@ class Rows(Protocol):
     def fetchone(self) -> Any:
         """The next row, or None."""
 
-    def fetchmany(self, size: int, /) -> list[Any]:
-        """Up to `size` rows."""
-
     def fetchall(self) -> list[Any]:
         """The remaining rows."""
 

@@ -10,7 +10,6 @@ import re
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from itertools import islice
 from typing import Any
 
 import psycopg
@@ -251,9 +250,6 @@ class _Fetched:
 
     def fetchone(self) -> Any:
         return next(self._rows, None)
-
-    def fetchmany(self, size: int, /) -> list[Any]:
-        return list(islice(self._rows, size))
 
     def fetchall(self) -> list[Any]:
         return list(self._rows)
