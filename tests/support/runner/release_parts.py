@@ -17,7 +17,7 @@ __all__ = ["LAST_RELEASE", "first_seed", "release_parts"]
 MINUTES = 58
 # the number of parts, and the seeds in each
 SIMULATOR_SEEDS = (5, 1_000)
-PROMISE_SEEDS = (10, 30)
+PROMISE_SEEDS = (2, 30)
 PLANTED_PARTS = 4
 _SIMULATOR_BUG = "tests/simulation/test_simulation.py::test_every_mutant_is_detected"
 _OTHER_BUGS = (

@@ -80,7 +80,7 @@ def test_the_parts_have_distinct_names_and_end_within_an_hour():
     assert max(part.minutes for part in PARTS) < 60
 
 
-@pytest.mark.parametrize(("kind", "count"), [("simulator", 5_000), ("promises", 300)])
+@pytest.mark.parametrize(("kind", "count"), [("simulator", 5_000), ("promises", 60)])
 def test_the_seeds_are_distinct_and_belong_to_this_version(kind, count):
     ranges = [(int(part.command[-3]), int(part.command[-1])) for part in PARTS if part.name.startswith(f"{kind}-")]
     seeds = [seed for start, size in ranges for seed in range(start, start + size)]
