@@ -1,7 +1,7 @@
 """The `StoredRun` record that all users of the job index share, and the interface through which rules find runs.
 
-A run without a start time is ordered by its creation, or else by its end, or else by the time of its log entry. A run
-with neither a series nor a name is listed under its key.
+A run without a start time is ordered by the first that is known of its creation, its end, its slot and the time of its
+log entry. A run with neither a series nor a name belongs to no series, and is shown under the last part of its key.
 """
 
 from __future__ import annotations

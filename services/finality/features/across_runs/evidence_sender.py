@@ -3,8 +3,9 @@
 The sender stores nothing. It compares the evidence that a job should have with the evidence in its latest entry, and
 after a start or a failover it compares all recent jobs again. Sending a record twice has no effect.
 
-The recent jobs are all open and UNPROVEN ones, and the latest 100,000 others. A run is reported as absent only when log
-time is five seconds past the moment in question.
+The recent jobs of a contract are up to 200,000 open and UNPROVEN ones, and its latest runs. For the latter, the
+contracts share 100,000 equally, but each gets at least 20. A run is reported as absent only when log time is five
+seconds past the moment in question.
 """
 
 from __future__ import annotations

@@ -2,8 +2,8 @@
 
 Late delivery means that an ending arrived over 5 minutes late and changed the outcome of a run that was not imported.
 It also covers a run that did not fail if revisions were missing, its end precedes its start, or its ending waited for
-ingest. A change race needs three runs on each value of the label. A new version of the contract counts only if the run
-did not fail.
+ingest and its outcome is not VIOLATED. A change race needs three runs on each value of the label. A new version of the
+contract counts only if the run did not fail.
 """
 
 from __future__ import annotations

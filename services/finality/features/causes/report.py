@@ -1,7 +1,8 @@
 """Builds the report on the common causes of misses. The search may use a sample, but every reported count is exact.
 
-The test for a dominant error does not count the series that has it most often. A message pattern is the error in the
-message, with `[time]` for times and `#` for numbers and IDs. A failed child and its failed parent both count.
+With several series, the test for a dominant error does not count the series that has it most often. A message pattern
+is the error in the message, with `[time]` for times and `#` for IDs and for numbers other than exit and status codes. A
+failed child and its failed parent both count.
 """
 
 from __future__ import annotations

@@ -2,7 +2,8 @@
 
 Entries do not record the precision of a source's clock. A time in whole seconds is taken to be truncated.
 
-The wait before a retry is unknown unless the earlier attempt got an outcome that records its end.
+The wait before a retry is unknown unless the end of the earlier attempt is recorded, either in the run's
+`attempt_history` or in an earlier entry.
 """
 
 from __future__ import annotations

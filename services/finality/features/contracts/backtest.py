@@ -3,9 +3,9 @@
 A run that succeeded or was skipped is healthy unless it is an outlier. Outliers are rare, follow no calendar pattern,
 and miss a time limit by a wide margin. The same idea applies to slots without a run. All times are in seconds.
 
-A pattern is a weekday, an hour or a day of the month on which the flagged runs recur. A time limit is widened for them,
-whereas a metric's bound or a schedule is removed. So is a term whose value a healthy run lacks. The grace period is
-widened for a late start within half the time to the next slot.
+A pattern is a weekday, an hour, an hour of one weekday, or a day of the month on which the flagged runs recur. A time
+limit is widened for them, whereas a metric's bound or a schedule is removed. So is a term whose value a healthy run
+lacks. The grace period is widened for a late start within half the lower quartile of the gaps between the runs.
 """
 
 from __future__ import annotations

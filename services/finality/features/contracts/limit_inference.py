@@ -1,6 +1,7 @@
 """Derives limits on durations and metrics that normal runs meet, and that a few past outliers do not widen.
 
 A duration's limit is also at least 1.5 times the 90th percentile. Constants and settings such as `cpus` get no bound.
+The exception is a metric such as `errors` that is always 0, which gets `<= 0`.
 """
 
 from __future__ import annotations

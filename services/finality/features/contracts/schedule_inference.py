@@ -4,7 +4,8 @@ The starts are folded onto an hour or a day of local time, and each dense cluste
 line counts only if its real slots and the runs match in both directions. Otherwise, evenly spaced runs get an interval.
 
 An interval needs eight runs, and at least 80 % of their gaps within a quarter of the median. The grace period is twice
-the delay that 95 % of the runs stay within, and at least five minutes unless the runs are very frequent.
+the delay that 95 % of the matching runs stay within, and at least five minutes unless the runs are very frequent. For
+an interval, it is also at least a tenth of the interval or an hour, whichever is shorter.
 """
 
 from __future__ import annotations

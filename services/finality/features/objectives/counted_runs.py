@@ -1,7 +1,7 @@
 """Lists the runs of a compliance report with their verdicts, and decides in which period each one counts.
 
-An open run within its limits is shown at its start until it ends. Backfills and manual runs fill no slot, so they count
-at their ending.
+An open run within its limits is shown at its slot, or without one at its start until it ends. Backfills and manual runs
+fill no slot, so they count at their ending.
 """
 
 from __future__ import annotations

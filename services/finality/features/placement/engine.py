@@ -5,7 +5,7 @@ engine therefore *holds* a Pod's request on every node that passed the filter, u
 has waited for long gets the same kind of hold on one node, as a *reservation*, so that small jobs cannot starve it.
 
 A claim leaves a cluster if at least two of the series' last ten runs there missed, and that is more than its objective
-allows.
+allows. It stays unless another cluster with room does better.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """Derives the performance of nodes, node classes and clusters from recent outcomes. Times are in seconds.
 
-An avoided node gets one trial run at a time, once the series has run elsewhere three times for each miss (15 at most).
-Each further miss doubles the wait, up to 16 times.
+An avoided node gets one trial run at a time, once the series has run elsewhere three times for each miss in a row (15
+at most), and `retry_after` has passed since the last miss. Each miss after the second doubles that wait, up to 16 times
+`retry_after`.
 """
 
 from __future__ import annotations

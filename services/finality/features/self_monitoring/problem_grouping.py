@@ -1,7 +1,8 @@
 """Defines the problems that self-monitoring detects, and groups them so that one outage opens one alert.
 
 Unreachable Kafka, stalled certification, held log time and a lost probe share one alert. Each component, receiver and
-source has its own. A disabled receiver and a quarantined voter are reported within a minute.
+source has its own, up to five with the same problem. Any further ones share one more alert. A disabled receiver and a
+quarantined voter are reported within a minute.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Builds the list of series for the dashboard and the API from the job index, the contracts and the stored settings.
 
-A next run is estimated from four or more runs at regular intervals.
+Without a schedule, `api/http/series_responses.py` estimates the next run from four to eight runs at regular intervals.
 """
 
 from __future__ import annotations

@@ -2,7 +2,8 @@
 
 Schemas can import Google's common types, such as `google/type/date.proto`. Serializers disagree on the number of a
 nested message that follows a `map` field. If the registry returns `.proto` text, only the declared messages count, as
-with a normalizing serializer. If it returns descriptors, each map counts too.
+with a normalizing serializer. If it returns descriptors, each map counts too. If that finds no message, the other way
+of counting is tried.
 """
 
 from __future__ import annotations

@@ -4,7 +4,7 @@ Ingest only records the schema ID of a record. A thread fetches and compares the
 nor a complex schema delays a record, and no result changes what ingest does.
 
 A schema is also compared with the first version of that record that the process has seen. A field that another record
-type of the same Source has does not count as missing.
+type of the same Source has does not count as missing, unless it is mapped to `id` or `phase`.
 """
 
 from __future__ import annotations
