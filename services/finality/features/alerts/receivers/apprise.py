@@ -3,9 +3,7 @@
 Apprise escapes a text for the services whose markup it knows. Others, such as Discord and Mattermost, read mentions and
 links in every message, so a zero-width space breaks those in users' text. For these two, Markdown is escaped too.
 
-A receiver gets at most one message a second. Finality does not cut a message to a service's own limit, such as that of
-SMS. Apprise does so if the URL has `overflow=truncate`, which is the default of only a few services. A few services,
-such as Zulip, still show `*` and `_` as emphasis.
+A receiver gets at most one message a second. A few services, such as Zulip, still show `*` and `_` as emphasis.
 """
 
 from __future__ import annotations
