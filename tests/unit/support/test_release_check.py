@@ -155,6 +155,12 @@ def test_a_later_run_skips_the_passes_and_repeats_what_is_named(project):
 
 
 @pytest.mark.slow
+def test_a_part_runs_when_the_times_of_the_tests_go_to_another_folder(project, monkeypatch):
+    monkeypatch.setenv(timing.VARIABLE, str(project.root / "out/times"))
+    assert project.run(project.check(a="true")) == ["a"]
+
+
+@pytest.mark.slow
 def test_an_interrupted_part_loses_its_earlier_pass_and_a_finished_one_keeps_it(project, monkeypatch):
     def interrupt(running):
         if check.results()["quick"]["result"] == "passed":
