@@ -22,6 +22,7 @@ from finality.kafka.client.read_to_end import end_offsets, read_to_end
 from finality.kafka.setup.create_topics import Applied, KafkaSite, apply, check, read_genesis
 from finality.kafka.setup.topic_plan import new_genesis
 from support.servers.kafka_case import TIMEOUT_S, KafkaCase, fresh_name
+from support.waiting import until
 
 
 @pytest.fixture(autouse=True)
@@ -187,6 +188,8 @@ def test_check_reports_every_planted_difference(kafka: KafkaCase) -> None:
     alter(kafka, names.topic("input"), "retention.ms", "1000000")
     alter(kafka, names.control, "message.timestamp.type", "LogAppendTime")
     kafka.delete(names.topic("outcomes"))
+    # The controller confirms a change before the broker applies it. The broker applies the changes in order.
+    until(lambda: names.topic("outcomes") not in kafka.admin.list_topics(timeout=TIMEOUT_S).topics, "the deletion")
     found = {(d.topic, d.setting): (d.found, d.wanted) for d in check(sites["primary"], ["borg"])}
     deltas = {name: found.pop((topic, name)) for topic, name in list(found) if topic == names.topic("deltas")}
     assert found == {
