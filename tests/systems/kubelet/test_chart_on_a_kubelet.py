@@ -222,11 +222,12 @@ def test_the_manual_leads_to_a_failed_run_in_five_commands(release):
     assert [request(f"{DASHBOARD}{path}")[0] for path in ("/", "/api/v1/jobs")] == [200, 401]
 
     def failed():
-        rows = jobs_of(release, "default").values()
+        """The CronJob deletes a failed Job as soon as the next one has failed."""
+        names = {job["metadata"]["name"] for job in release.jobs("default")}
+        rows = [row for name, row in jobs_of(release, "default").items() if name in names]
         return [row for row in rows if row["series"] == "default/broken" and row["outcome"] == "VIOLATED"]
 
     run = until(failed, lambda: f"a failed run: {jobs_of(release, 'default')}", timeout_s=180)[0]
-    assert run["display_name"] in [job["metadata"]["name"] for job in release.jobs("default")]
     assert "container load exited with 3: table orders is missing" in run["message"]
     release.cluster.kubectl("delete", "cronjob", "broken")
 
