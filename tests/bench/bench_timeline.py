@@ -45,7 +45,7 @@ _SHAPES = {
 
 
 class _Everybody:
-    def principal(self, headers, cookies):
+    def visitor(self, headers, cookies):
         return EVERYBODY
 
 

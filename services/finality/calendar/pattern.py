@@ -25,9 +25,7 @@ class ScheduleError(ValueError):
 
     def __init__(self, reason: str, advice: str = "", field: str = "") -> None:
         super().__init__(reason)
-        self.reason = reason
-        self.advice = advice
-        self.field = field
+        self.reason, self.advice, self.field = reason, advice, field
 
 
 class Day(NamedTuple):
@@ -81,8 +79,7 @@ def times_of(pattern: Pattern, zone: ZoneInfo, after: int) -> Iterator[int]:
 
 
 def _instants(pattern: Pattern, local: datetime) -> list[int]:
-    first = int(local.timestamp())
-    second = int(local.replace(fold=1).timestamp())
+    first, second = int(local.timestamp()), int(local.replace(fold=1).timestamp())
     if first <= second:
         return {"first": [first], "second": [second], "both": [first, second]}[pattern.repeated]
     if pattern.skipped == "after":
@@ -94,16 +91,14 @@ def _instants(pattern: Pattern, local: datetime) -> list[int]:
 
 def _dates(pattern: Pattern, first: date) -> Iterator[date]:
     last_year = max(pattern.years) if pattern.years else first.year + _SEARCHED_YEARS
-    year = first.year
-    month = first.month
+    year, month = first.year, first.month
     while year <= min(last_year, LAST_YEAR):
         if month in pattern.months and (pattern.years is None or year in pattern.years):
             for number in _days_in(pattern, year, month):
                 if date(year, month, number) >= first:
                     last_year = max(last_year, year + _SEARCHED_YEARS)
                     yield date(year, month, number)
-        year = year + month // 12
-        month = month % 12 + 1
+        year, month = year + month // 12, month % 12 + 1
 
 
 def _days_in(pattern: Pattern, year: int, month: int) -> list[int]:

@@ -12,8 +12,7 @@ from finality.core.heartbeat_probe import PROBE_PREFIX
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.job_table import LatestEntry
 from finality.core.results.success_rate import Achieved
-from finality.index.run_merging import decode_run
-from finality.index.runs import RUN_ENTRY_KINDS, StoredRun
+from finality.index.runs import RUN_ENTRY_KINDS, Run, decode_run
 
 __all__ = ["Change", "Ended", "Mark", "change_of", "count_ended", "ended_of", "is_indexed", "remembered"]
 
@@ -41,12 +40,12 @@ class Change(NamedTuple):
     partition: int
     number: int
     changed: int
-    said: StoredRun
+    said: Run
     entry: bytes
     proof: CertifiedEntry | None
 
     @property
-    def run(self) -> StoredRun:
+    def run(self) -> Run:
         """The run as this entry describes it. This is an alias of the field `said`, whose name was released."""
         return self.said
 
@@ -82,7 +81,7 @@ class Ended(NamedTuple):
     contract: str
 
 
-def ended_of(said: StoredRun) -> tuple[Ended, Achieved] | None:
+def ended_of(said: Run) -> tuple[Ended, Achieved] | None:
     """Return an entry's contribution to the counts of met and missed contracts, or None if it has none."""
     if said.kind != "outcome" or said.contract[0] in ("", BUILT_IN) or said.is_rerun or not said.time:
         return None
@@ -131,7 +130,7 @@ def remembered(
     return Change(partition, word.index, changed, decode_run(entry), entry, None)
 
 
-def count_ended(ended: dict[Ended, Achieved], run: StoredRun) -> None:
+def count_ended(ended: dict[Ended, Achieved], run: Run) -> None:
     """Add an entry's contribution to the counts of met and missed contracts."""
     if (found := ended_of(run)) is not None:
         place, more = found

@@ -19,8 +19,7 @@ class RedactingReader(IndexReader):
     """
 
     def __init__(self, reader: IndexReader, redacted: Callable[[], frozenset[str]]) -> None:
-        self._reader = reader
-        self.redacted = redacted
+        self._reader, self.redacted = reader, redacted
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._reader, name)

@@ -163,8 +163,7 @@ class Temporal:
         unknown = sorted({step.type for step in steps} - _KNOWN)
         base = self._about(first) | _reset(steps)
         events = [_state_event(base, step) for step in steps if step.type in _STATES]
-        latest = events[-1]
-        last = steps[-1]
+        latest, last = events[-1], steps[-1]
         if latest.phase not in ENDED and str(last.number) != latest.revision:
             at, precision = last.time
             events.append(replace(latest, revision=str(last.number), at=at, precision=precision))
@@ -220,15 +219,12 @@ def _histories(readings: Iterator[Reading]) -> Iterator[Reading]:
         turn = (number > latest) - (number < latest)
         if group and (not number or not turn or direction == -turn or size > MAX_BYTES):
             yield _joined(group)
-            group = []
-            direction = 0
-            size = 0
+            group, direction, size = [], 0, 0
         elif group:
             direction = turn
         if number:
             group.append(reading)
-            latest = number
-            size = size + len(reading.value)
+            latest, size = number, size + len(reading.value)
         else:
             yield reading
     if group:
@@ -260,8 +256,7 @@ def _steps(document: Any) -> list[_Step]:
     for item in box:
         if type(item) is not dict:
             raise Rejected("BAD_FIELD", "a history event is no object")
-        number = number_text(item.get("eventId", item.get("event_id")))
-        word = _type_of(item)
+        number, word = number_text(item.get("eventId", item.get("event_id"))), _type_of(item)
         if not number or not 0 < int(number) <= MAX_TIME or not word:
             raise Rejected("BAD_FIELD", f"a history event needs eventId and eventType, not {number:.40} {word:.40}")
         step = _Step(int(number), word, item)
@@ -348,8 +343,7 @@ def _ending(step: _Step) -> tuple[str, str]:
         return "CONTINUED", "RETRY"
     if phase != "CONTINUED":
         return phase, reason
-    initiator = step.about.get("initiator")
-    failure = object_at(step.about, "failure")
+    initiator, failure = step.about.get("initiator"), object_at(step.about, "failure")
     if _is(initiator, "Retry", 2):
         return "CONTINUED", "RETRY"
     if not _is(initiator, "CronSchedule", 3):

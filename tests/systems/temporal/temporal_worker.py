@@ -37,8 +37,7 @@ class Report:
 
 
 async def main() -> None:
-    client = await Client.connect(sys.argv[1])
-    runner = UnsandboxedWorkflowRunner()
+    client, runner = await Client.connect(sys.argv[1]), UnsandboxedWorkflowRunner()
     await Worker(client, task_queue="reports", workflows=[Report], activities=[load], workflow_runner=runner).run()
 
 

@@ -22,8 +22,7 @@ _PROXY_PREFIXES = ("x-forwarded-", "x-original-", "x-envoy-")
 
 def is_foreign(headers: Mapping[str, str]) -> bool:
     """Whether another site's page made a browser send this request. Header names are in lower case."""
-    relation = headers.get("sec-fetch-site", "")
-    origin = headers.get("origin", "")
+    relation, origin = headers.get("sec-fetch-site", ""), headers.get("origin", "")
     if relation in ("same-origin", "none"):
         return False
     if relation:

@@ -11,9 +11,7 @@ from finality.runtime.service_log import SERVICE_LOG
 
 __all__ = ["own_faults"]
 
-_QUIET_PERIOD_S = (
-    60.0  # This must be longer than a request takes to fail, or the log would call a lasting fault resolved.
-)
+_CALM_S = 60.0  # This must be longer than a request takes to fail, or the log would call a lasting fault resolved.
 
 
 @contextmanager
@@ -28,5 +26,5 @@ def own_faults() -> Iterator[None]:
     except CollectionFull:
         raise
     except FinalityError as error:
-        SERVICE_LOG.begins("reports_not_stored", f"senders get status 503: {error}", quiet_period_s=_QUIET_PERIOD_S)
+        SERVICE_LOG.begins("reports_not_stored", f"senders get status 503: {error}", calm_s=_CALM_S)
         raise DependencyError(str(error)) from None

@@ -66,8 +66,7 @@ def executor_of(
 
     `shared` holds the resources of the host process. `tenants` finds the tenants that exist at a given time.
     """
-    context = site.context
-    clock = SystemClock()
+    context, clock = site.context, SystemClock()
     shared = shared or Shared(context, site.name)
     actions = shared.keep("executor", lambda: actions_of(context))
     notes, active = shared.notes(), shared.active_site()

@@ -246,8 +246,7 @@ class Track:
 
 def control_of(store: Store, stream: Stream) -> ControlLog:
     """Read an archived site's administrative commands from its copy of the control topic."""
-    track = Track(store, stream, "control", 0)
-    control = ControlLog()
+    track, control = Track(store, stream, "control", 0), ControlLog()
     track.spans()
     for record in track.records(0):
         control.read(record)

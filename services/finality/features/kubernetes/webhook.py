@@ -29,8 +29,7 @@ _TIMEOUT_S = 10.0
 def review(request: Box, options: KubernetesOptions, others: Sequence[Contract]) -> Box:
     """The response to the request of an AdmissionReview."""
     response: Box = {"uid": request["uid"], "allowed": True}
-    found = request.get("object")
-    before = request.get("oldObject") or {}
+    found, before = request.get("object"), request.get("oldObject") or {}
     if not found or not found["metadata"].get("name") or before.get("spec") == found.get("spec"):
         return response  # A change of metadata alone, such as that of a finalizer, must never be blocked.
     tree = tree_of_resource({**found, "metadata": {**found["metadata"], "namespace": request["namespace"]}}, options)
@@ -52,8 +51,7 @@ class Webhook:
 
     def __init__(self, options: KubernetesOptions, contracts: Callable[[], Sequence[Contract]]) -> None:
         check_certificate(options.webhook_cert, options.webhook_key)
-        address = address_of(options.webhook_listen, "kubernetes.webhook_listen")
-        lock = threading.Lock()
+        address, lock = address_of(options.webhook_listen, "kubernetes.webhook_listen"), threading.Lock()
 
         class Handler(BaseHTTPRequestHandler):
             timeout = _TIMEOUT_S

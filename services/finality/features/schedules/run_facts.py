@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from finality.index.slot_keys import owner_suffix
 
-__all__ = ["Owner", "StartedRun"]
+__all__ = ["Owner", "Run"]
 
 
 class Owner(NamedTuple):
@@ -30,7 +30,7 @@ class Owner(NamedTuple):
         return owner_suffix(*self.key)
 
 
-class StartedRun(NamedTuple):
+class Run(NamedTuple):
     """A job that has started.
 
     - `at`: when it started, in ns UTC.
@@ -81,7 +81,7 @@ class StartedRun(NamedTuple):
     certified_start: int = 0
     succeeded: int = 0
     is_history: bool = False
-    change: tuple[StartedRun, StartedRun] | None = None
+    change: tuple[Run, Run] | None = None
 
     @property
     def owner(self) -> Owner:

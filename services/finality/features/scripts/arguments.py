@@ -30,9 +30,7 @@ class Arguments(NamedTuple):
 
 def parse(words: Sequence[str]) -> Arguments | None:
     """Parse the words after `exec`. Return None if Typer must show the help or explain a mistake."""
-    rest = list(words)
-    values = {}
-    no_tail = False
+    rest, values, no_tail = list(words), {}, False
     labels: tuple[str, ...] = ()
     while rest and rest[0].startswith("-"):
         word = rest.pop(0)

@@ -12,7 +12,9 @@ from finality.index.follow_log import LogFollower, Other, Tell
 from finality.settings import Context
 from finality.site.open_site import OpenSite
 
-__all__ = ["SharedIndex"]
+__all__ = ["UNAVAILABLE", "SharedIndex"]
+
+UNAVAILABLE = "the job index in PostgreSQL is unavailable, but events are still accepted"
 
 
 class SharedIndex(NamedTuple):

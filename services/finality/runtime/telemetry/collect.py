@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from functools import partial
 from itertools import accumulate
 
 from prometheus_client import CollectorRegistry, PlatformCollector, ProcessCollector
@@ -12,9 +11,9 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Histo
 from prometheus_client.registry import Collector
 
 from finality import __version__
-from finality.core.metrics import METRIC_DEFINITIONS, MetricSample, Spread, by_label
+from finality.core.metrics import FIGURES, Figure, Spread, by_label
 from finality.kafka.client.connection import ERRORS
-from finality.runtime.run_loop import Loop, metrics_of
+from finality.runtime.run_loop import Loop
 from finality.runtime.telemetry.health import Pulse
 from finality.workers.reconciler import Reconciler
 
@@ -39,64 +38,64 @@ class ServiceMetrics(Collector):
         self._process_wide = process_wide
         self._pulse = pulse
         self._states = states
-        self._read_samples: Callable[[], Iterable[MetricSample]] = lambda: ()
-        self.more: Callable[[], Iterable[MetricSample]] = lambda: ()  # Metrics that outlive the loop.
+        self._figures: Callable[[], Iterable[Figure]] = lambda: ()
+        self.more: Callable[[], Iterable[Figure]] = lambda: ()  # Metrics that outlive the loop.
 
     def forget(self) -> None:
         """Stop reporting the loop's metrics, because the service has been closed."""
-        self._read_samples = lambda: ()
+        self._figures = lambda: ()
 
-    def metrics(self) -> list[MetricSample]:
+    def figures(self) -> list[Figure]:
         """Return the loop's current metrics."""
-        return _patiently(self._read_samples)
+        return _patiently(self._figures)
 
     def watch(self, loop: Loop) -> None:
         """Start reporting the metrics and the readiness of a service that has just been built.
 
         A loop that must catch up before it is ready has a method `lacks_readiness`, which returns the reason or "".
         """
-        self._read_samples = partial(metrics_of, loop)
+        self._figures = loop.figures
         recovery = loop.recovery if isinstance(loop, Reconciler) else None
         lacks: Callable[[], str] = recovery.lacks if recovery else getattr(loop, "lacks_readiness", str)
         self._pulse.judge = lambda: next(iter(self._states().values()), "") or lacks()
 
     def collect(self) -> Iterator[Metric]:
         """Yield one metric family for each name that currently has a value."""
-        found: dict[str, list[MetricSample]] = {}
-        for sample in (*self._own(), *self.metrics(), *_patiently(self.more)):
-            found.setdefault(sample.name, []).append(sample)
-        for name, samples in found.items():
-            yield self._family(name, samples)
+        found: dict[str, list[Figure]] = {}
+        for figure in (*self._own(), *self.figures(), *_patiently(self.more)):
+            found.setdefault(figure.name, []).append(figure)
+        for name, figures in found.items():
+            yield self._family(name, figures)
         build = GaugeMetricFamily("finality_build_info", "Version of the program", labels=[*self._who, "version"])
         build.add_metric([*self._who.values(), __version__], 1)
         yield build
 
-    def _own(self) -> list[MetricSample]:
+    def _own(self) -> list[Figure]:
         stepped = time.time() - self._pulse.age_s
         return [
-            MetricSample("finality_ready", int(not self._pulse.lacks_readiness())),
-            MetricSample("finality_last_step_timestamp_seconds", stepped),
+            Figure("finality_ready", int(not self._pulse.lacks_readiness())),
+            Figure("finality_last_step_timestamp_seconds", stepped),
             *by_label("finality_hindered", dict.fromkeys(self._states(), 1)),
             *by_label("finality_client_errors_total", ERRORS if self._process_wide else {}),
         ]
 
-    def _family(self, name: str, samples: list[MetricSample]) -> Metric:
-        meaning = METRIC_DEFINITIONS[name]
+    def _family(self, name: str, figures: list[Figure]) -> Metric:
+        meaning = FIGURES[name]
         labels = [*self._who, *meaning.labels]
         if meaning.kind == "histogram":
             spread = HistogramMetricFamily(name, meaning.text, labels=labels)
-            for sample in samples:
-                assert isinstance(sample.value, Spread)
-                bounds = [*map(str, map(float, sample.value.bounds)), "+Inf"]
-                sums = accumulate(list(sample.value.counts))
+            for figure in figures:
+                assert isinstance(figure.value, Spread)
+                bounds = [*map(str, map(float, figure.value.bounds)), "+Inf"]
+                sums = accumulate(list(figure.value.counts))
                 buckets = list(zip(bounds, sums, strict=True))
-                spread.add_metric([*self._who.values(), *sample.labels], buckets, sample.value.sum)
+                spread.add_metric([*self._who.values(), *figure.labels], buckets, figure.value.sum)
             return spread
         make = CounterMetricFamily if meaning.kind == "counter" else GaugeMetricFamily
         family = make(name, meaning.text, labels=labels)
-        for sample in samples:
-            assert not isinstance(sample.value, Spread)
-            family.add_metric([*self._who.values(), *sample.labels], sample.value)
+        for figure in figures:
+            assert not isinstance(figure.value, Spread)
+            family.add_metric([*self._who.values(), *figure.labels], figure.value)
         return family
 
 
@@ -117,11 +116,11 @@ class MergedMetrics(Collector):
         yield from families.values()
 
 
-def _patiently(read_samples: Callable[[], Iterable[MetricSample]]) -> list[MetricSample]:
+def _patiently(figures: Callable[[], Iterable[Figure]]) -> list[Figure]:
     """Read the metrics, and retry if the loop's thread changed a collection during the read."""
     for _ in range(10):
         try:
-            return list(read_samples())
+            return list(figures())
         except RuntimeError:  # "changed size during iteration"
             continue
     return []

@@ -41,9 +41,7 @@ def not_copied(report: Mapping[str, Any]) -> Element:
 
 def jobs(report: Mapping[str, Any]) -> Element:
     """Render the section that compares job outcomes with the expected ones."""
-    wrong = report["wrong"]
-    doubled = report["doubled"]
-    all_jobs = plural(report["load"]["jobs"], "job")
+    wrong, doubled, all_jobs = report["wrong"], report["doubled"], plural(report["load"]["jobs"], "job")
     if report["ground"]["real"]:
         said = "The drill used real jobs, so their expected outcomes are not known."
     elif wrong is None:
@@ -85,8 +83,7 @@ def settings(report: Mapping[str, Any]) -> Element:
 
 def clean_up(report: Mapping[str, Any]) -> Element:
     """Render the section on leftover resources, and on changes outside the drill's namespace."""
-    real = report["ground"]["real"]
-    space = users(report["ground"]["namespace"])
+    real, space = report["ground"]["real"], users(report["ground"]["namespace"])
     if real:
         where: list[Part] = [
             "The drill ran in the production namespace ",

@@ -17,9 +17,7 @@ from finality.formats.markup import Part, element, section, table, users
 __all__ = ["rates"]
 
 _STEPS = 240  # the maximum number of steps in a chart
-# pixels
-_TOP = 22
-_HIGH = 120
+_TOP, _HIGH = 22, 120  # pixels
 _UNITS = 1000  # the width and height of a path's coordinate system, which is stretched to the chart
 
 
