@@ -39,7 +39,7 @@ CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os
 SERVER_WORKERS = 3  # With four, each test lasts longer, and its idle services use more CPU time than is gained.
 YIELDING = 8  # This nice value gives a sixth of the usual share of the CPU.
 
-ONE_JOB = "tests/stack/test_testing_module.py::test_on_a_stack_of_its_own"
+ONE_JOB = "tests/stack/test_testing_module.py::test_testing_module_works_with_its_own_stack"
 DEMO = "tests/stack/test_demo.py"
 COMPOSE = "tests/containers/compose"
 APART = (  # These tests use none of the shared servers, so they need not wait for a worker of the group `servers`.

@@ -32,7 +32,7 @@ SECOND = 10**9
 VALIDATOR_DELAY_S = 2
 
 
-class Run(NamedTuple):
+class GeneratedRun(NamedTuple):
     name: str
     id: str
     slot: int
@@ -59,7 +59,7 @@ def hourly_runs(series, first_hour, hours):
             start = slot + rng.randint(0, 3)
             end = start + int((8, 40, 200)[number % 3] * rng.uniform(0.8, 1.2))
             ident = str(UUID(int=rng.getrandbits(128), version=4))
-            yield Run(f"job-{number}", ident, slot, start, end, rng.randint(900, 1_100), rng.random() < 1 / 30)
+            yield GeneratedRun(f"job-{number}", ident, slot, start, end, rng.randint(900, 1_100), rng.random() < 1 / 30)
 
 
 def _script_report(time, report, is_ping):

@@ -67,7 +67,7 @@ def compare(history: History, rng: Random) -> tuple[int, int]:
 
 
 @pytest.mark.parametrize("first", [round_ * 60 + part for round_ in ROUNDS for part in (0, 30)])
-def test_drawn_histories(first):
+def test_random_histories_fold_identically(first):
     counts = [
         compare(plain_history(seed, version=(2, 3, 4, 4, 5, 5)[seed % 6]), Random(seed))
         for seed in range(first, first + 30)
@@ -148,7 +148,7 @@ def test_the_sum_over_items_is_that_of_hashlib():
 @pytest.mark.parametrize("most", [2**20, 300])
 @pytest.mark.parametrize("seed", range(5))
 def test_the_state_topic_is_read_alike_also_when_python_takes_over(monkeypatch, seed, most):
-    monkeypatch.setattr(accelerated_state_loading, "_MOST_BYTES", most)
+    monkeypatch.setattr(accelerated_state_loading, "_MAX_BYTES", most)
     rng = Random(seed)
     fast = accelerated_state_loading.FastContents()
     slow = Contents()

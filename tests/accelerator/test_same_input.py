@@ -85,7 +85,7 @@ def own_events(rng, count):
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_own_events(seed):
+def test_canonical_events_give_identical_input_records(seed):
     rng = Random(seed)
     assert written("canonical", own_events(rng, 3_000), rng) > 0.03
     assert written("canonical", own_events(rng, 500), rng, RedactOptions(drop_messages=True)) > 0
@@ -111,7 +111,7 @@ def some_number(rng):
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_times_and_numbers_as_programs_write_them(seed, monkeypatch):
+def test_varied_time_and_number_formats_give_identical_input_records(seed, monkeypatch):
     monkeypatch.setattr(map_batch, "_UNUSUAL", 1)  # The accelerator then tries every record.
     rng = Random(seed)
     values = []
@@ -132,7 +132,7 @@ def test_the_benchmark_events_take_the_fast_path(tmp_path):
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_borg_rows(seed):
+def test_borg_rows_give_identical_input_records(seed):
     rng = Random(seed)
     rows = [row.value for row in islice(source_by_name("google-borg").read(SAMPLE), 5_000)]
     assert written("google-borg", rows, rng, damage=0) > 0.9

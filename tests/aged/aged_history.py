@@ -15,7 +15,7 @@ from finality.core.quorum.replica import Replica
 from finality.core.quorum.snapshot import Snapshot, snapshot_of
 from finality.core.quorum.state_topic import CommitRecord
 from finality.core.records import BLOCK, COMMAND, EVENT, GENESIS, KIND, LEADER, Record
-from finality.verify.history import Run, Stored, verify_history
+from finality.verify.history import LogRange, Stored, verify_history
 
 __all__ = ["HOME", "AgedHistory", "changed", "run_of"]
 
@@ -85,14 +85,14 @@ class AgedHistory:
         return verify_history(self.genesis, 0, HOME, stored)
 
 
-def run_of(records: Sequence[Record], first: int, end: int | None = None) -> Run:
+def run_of(records: Sequence[Record], first: int, end: int | None = None) -> LogRange:
     """The records from `first` to `end`. Reading a deleted one fails the test."""
 
     def read(offset: int) -> Sequence[Record]:
         assert offset >= first
         return records[offset:end]
 
-    return Run(first, read, end)
+    return LogRange(first, read, end)
 
 
 def changed(records: Sequence[Record], offset: int, old: bytes, new: bytes) -> list[Record]:

@@ -171,9 +171,9 @@ def test_services_restart_and_everything_that_is_retained_is_verified(here: Inst
     for row in here.document("verify-against", "verify", "--against", "dr")["partitions"]:
         assert (0 < row["compared"] < row["index"]) if day == 401 else (row["compared"] == row["index"] > 0)
 
-    until(lambda: '"event":"compared"' in learner.said.replace(" ", ""), lambda: f"the comparison of {learner}")
+    until(lambda: '"event":"compared"' in learner.output.replace(" ", ""), lambda: f"the comparison of {learner}")
     learner.stop()
-    compared = [json.loads(line) for line in learner.said.splitlines() if '"compared"' in line][-1]
+    compared = [json.loads(line) for line in learner.output.splitlines() if '"compared"' in line][-1]
     assert compared["entries"] == compared["equal"] > 0
     assert compared["skipped"] > 0
 
@@ -236,7 +236,7 @@ def test_a_drill_on_day_401_is_proved_and_the_archive_follows_the_failover(here:
     drill = here.case.finality(
         "drills", "run", str(tmp_path / "over.yaml"), "--for-real", "--confirm", "dr", "--out", str(out)
     )
-    until(lambda: drill.code is not None, lambda: f"the end of {drill}", patience_s=300)
+    until(lambda: drill.code is not None, lambda: f"the end of {drill}", timeout_s=300)
     (path,) = out.glob("*/report.json")
     report = json.loads(path.read_bytes())
     assert (report["trouble"], report["equal"], report["leads"]["site"]) == ("", True, "dr")
@@ -290,7 +290,7 @@ def test_a_site_is_restored_from_a_bucket_and_continues(here: Installation, tmp_
         assert [row["site"] for row in streams["streams"]] == ["dr", "dr"]
 
 
-def test_a_site_without_the_snapshots_topic_recomputes_less_and_says_so(here: Installation) -> None:
+def test_verify_without_snapshots_topic_recomputes_less_and_warns(here: Installation) -> None:
     site = here.case.dr
     with_snapshots = verify_partition(site.context, "dr", 0)
     before = len(here.snapshots("dr", 0))

@@ -59,7 +59,7 @@ def refusal(here, *words):
     command = here.finality(*words)
     until(lambda: command.code is not None, lambda: f"the end of {command}")
     assert command.code in (1, 2), command
-    return command.said
+    return command.output
 
 
 def test_a_site_stays_on_version_2_until_its_last_old_voter_is_upgraded(case, released_voter, tmp_path):
@@ -81,21 +81,21 @@ def test_a_site_stays_on_version_2_until_its_last_old_voter_is_upgraded(case, re
         voter.stop()
     new = here.finality("run", "reconciler", "--replica", "r1")
     old = released_voter(here.config)
-    until(lambda: "1 from the state" in old.said, lambda: f"the start of {old}")  # It reads what r1 has saved.
+    until(lambda: "1 from the state" in old.output, lambda: f"the start of {old}")  # It reads what r1 has saved.
     finish(here, "restarted")
 
     old.stop()
     upgraded = here.finality("run", "reconciler", "--replica", "r2")
-    until(lambda: "recovered" in upgraded.said, lambda: f"the start of {upgraded}")
-    here.finality("site", "fold", "3").ends(0)
-    here.finality("contracts", "apply", str(contract)).ends(0)
+    until(lambda: "recovered" in upgraded.output, lambda: f"the start of {upgraded}")
+    here.finality("site", "fold", "3").assert_exits(0)
+    here.finality("contracts", "apply", str(contract)).assert_exits(0)
     finish(here, "switched")
     assert not [told for told in read_alerts(here.kafka, here.site.names).values() if told.alert.name == "QUARANTINED"]
-    here.finality("verify").ends(0)
+    here.finality("verify").assert_exits(0)
     late = released_voter(here.config)
     until(lambda: late.code is not None, lambda: f"the end of {late}")
     assert late.code == 2
-    assert "install a newer release" in late.said
+    assert "install a newer release" in late.output
 
 
 def send(here, *events):
@@ -126,7 +126,7 @@ def test_a_site_on_version_3_switches_with_open_jobs(case, released_voter, tmp_p
     }
     spec = {"selector": {"series": "train"}, "targetState": {"metrics": {"loss": "< 1"}}, "settle": "none"}
     contract.write_text(json.dumps({**head, "spec": spec}))
-    here.finality("contracts", "apply", str(contract)).ends(0)
+    here.finality("contracts", "apply", str(contract)).assert_exits(0)
     start = {"phase": "RUNNING", "at": 1_700_000_000, "series": "train", "metrics": {"loss": 0.2}}
     end = {"phase": "SUCCEEDED", "at": 1_700_000_060, "metrics": {"loss": "NaN"}}
     send(here, {"job": JOB + "open", **start}, {"job": JOB + "before", **start}, {"job": JOB + "before", **end})
@@ -136,22 +136,22 @@ def test_a_site_on_version_3_switches_with_open_jobs(case, released_voter, tmp_p
     assert "finality site fold 4" in refusal(here, *replay)
     assert "r2" in refusal(here, "site", "fold", "4")
     status = here.finality("site", "status")
-    until(lambda: "Fold version 4 corrects" in status.said, lambda: f"the advice of {status}")
+    until(lambda: "Fold version 4 corrects" in status.output, lambda: f"the advice of {status}")
 
     old.stop()
     upgraded = here.finality("run", "reconciler", "--replica", "r2")
-    until(lambda: "recovered" in upgraded.said, lambda: f"the start of {upgraded}")
-    here.finality("site", "fold", "4").ends(0)
-    here.finality(*replay).ends(0)
+    until(lambda: "recovered" in upgraded.output, lambda: f"the start of {upgraded}")
+    here.finality("site", "fold", "4").assert_exits(0)
+    here.finality(*replay).assert_exits(0)
     send(here, {"job": JOB + "open", **end})
     until(
         lambda: {outcome_of(here, JOB + name) for name in ("open", "imported")} == {"UNPROVEN"},
         lambda: f"the new outcomes in {list(here.watch.latest_outcomes.items())[-3:]}",
     )
     shown = here.finality("jobs", "show", JOB + "imported", "--json")
-    until(lambda: "HISTORY" in shown.said, lambda: f"the mark in {shown}")
+    until(lambda: "HISTORY" in shown.output, lambda: f"the mark in {shown}")
     assert not [told for told in read_alerts(here.kafka, here.site.names).values() if told.alert.name == "QUARANTINED"]
-    here.finality("verify").ends(0)
+    here.finality("verify").assert_exits(0)
 
 
 @pytest.mark.parametrize("released_voter", [LAST_RELEASE], indirect=True)
@@ -163,7 +163,7 @@ def test_the_previous_release_agrees_on_version_4_and_reads_the_saved_state(case
     finish(here, "mixed")
     history = tmp_path / "history.ndjson"
     history.write_text(json.dumps({"job": JOB + "imported", "phase": "FAILED", "at": 1_700_000_000}))
-    here.finality("replay", "--source", "canonical", "--history", str(history)).ends(0)
+    here.finality("replay", "--source", "canonical", "--history", str(history)).assert_exits(0)
     until(lambda: outcome_of(here, JOB + "imported") == "VIOLATED", "the outcome of the imported run")
     send(here, {"job": JOB + "open", "phase": "RUNNING"})
 
@@ -175,9 +175,9 @@ def test_the_previous_release_agrees_on_version_4_and_reads_the_saved_state(case
         voter.stop()
     here.finality("run", "reconciler", "--replica", "r1")
     old = released_voter(here.config)
-    until(lambda: "1 from the state" in old.said, lambda: f"the start of {old}")
+    until(lambda: "1 from the state" in old.output, lambda: f"the start of {old}")
     send(here, {"job": JOB + "open", "phase": "FAILED"})
     until(lambda: outcome_of(here, JOB + "open") == "VIOLATED", "the outcome of the run that was open")
     finish(here, "rolled-back")
     assert not [told for told in read_alerts(here.kafka, here.site.names).values() if told.alert.name == "QUARANTINED"]
-    here.finality("verify").ends(0)
+    here.finality("verify").assert_exits(0)

@@ -36,7 +36,7 @@ def _is_said(here: Case, work: Workload) -> bool:
     ("count", "jobs"),
     [(3, 1_000), *[pytest.param(count, JOBS, marks=pytest.mark.chaos) for count in (1, 3, 5, 7)]],
 )
-def test_outcomes_are_those_of_the_rows(case: Callable[..., Case], count: int, jobs: int) -> None:
+def test_every_quorum_size_gives_the_known_borg_outcomes(case: Callable[..., Case], count: int, jobs: int) -> None:
     names = tuple([f"r{number}" for number in range(1, count + 1)])
     work = _work(jobs)
     here = case(voters=names, partitions=4, log_time="events")
@@ -47,7 +47,7 @@ def test_outcomes_are_those_of_the_rows(case: Callable[..., Case], count: int, j
         while not load.is_done:
             load.step()
             here.flush()  # or the last records would grow too old in the producer of a slow machine
-        until(lambda: _is_said(here, work), "every outcome", patience_s=900)
+        until(lambda: _is_said(here, work), "every outcome", timeout_s=900)
         seconds = time.monotonic() - began
         assert [key for key in voters.alerts() if key[0] == "QUARANTINED"] == []
     if jobs < JOBS:

@@ -17,7 +17,7 @@ from support.waiting import until
 RUNS = 2_400
 
 
-def test_they_agree_through_kills_and_load_each_others_checkpoints(case, tmp_path):
+def test_mixed_voters_agree_through_kills_and_share_checkpoints(case, tmp_path):
     here = case(voters=("r1", "r2"), sources=("canonical",), digest_every=200, partitions=1)
     work = write_workload("realistic", tmp_path, RUNS)
     producer = Producer({"bootstrap.servers": here.kafka.servers})
@@ -46,17 +46,17 @@ def test_they_agree_through_kills_and_load_each_others_checkpoints(case, tmp_pat
         start("r1", True, 0)
         start("r2", False, 0)
         here.finality("run", "ingest")
-        here.finality("contracts", "apply", *map(str, work.contracts), "--wait", "120").ends(0)
+        here.finality("contracts", "apply", *map(str, work.contracts), "--wait", "120").assert_exits(0)
         for part, (victim, is_fast) in enumerate((("r1", False), ("r2", True), ("r1", True))):
             before = send(part)
-            until(lambda before=before: here.marker(0) not in (None, before), "a newer checkpoint", patience_s=180)
+            until(lambda before=before: here.marker(0) not in (None, before), "a newer checkpoint", timeout_s=180)
             running[victim].kill()
             start(victim, is_fast, part + 1)
-            until(lambda victim=victim: "1 from the state" in running[victim].said, lambda: str(running))
+            until(lambda victim=victim: "1 from the state" in running[victim].output, lambda: str(running))
         running["r2"].kill()
         start("r2", False, 4)
         send(3)
-        until(lambda: outcomes() == work.outcomes, lambda: f"{work.outcomes}, not {outcomes()}", patience_s=180)
+        until(lambda: outcomes() == work.outcomes, lambda: f"{work.outcomes}, not {outcomes()}", timeout_s=180)
         alerts = read_alerts(here.kafka, here.site.names).values()
         assert not [told for told in alerts if told.alert.name == "QUARANTINED"]
-        here.finality("verify").ends(0)
+        here.finality("verify").assert_exits(0)

@@ -29,9 +29,9 @@ def _told(here: Case, config: Path, code: int, *words: str) -> str:
     def ended() -> str:
         command = here.finality(*words, config=config)
         until(lambda: command.code is not None, lambda: f"the end of {command}")
-        return command.said if command.code == code else ""
+        return command.output if command.code == code else ""
 
-    return until(ended, lambda: f"{words} to end with {code}", patience_s=300)
+    return until(ended, lambda: f"{words} to end with {code}", timeout_s=300)
 
 
 def blocks(here: Case) -> list[int]:
@@ -40,7 +40,7 @@ def blocks(here: Case) -> list[int]:
 
 
 @pytest.mark.parametrize("count", [5, pytest.param(7, marks=pytest.mark.chaos)])
-def test_a_minority_may_die_and_a_majority_stalls_until_one_is_back(case: Callable[..., Case], count: int) -> None:
+def test_site_survives_minority_loss_and_stalls_without_a_quorum(case: Callable[..., Case], count: int) -> None:
     """Killed at once, each time. The stall is told with its cause, shown by `site status`, and over by itself."""
     names = tuple([f"r{number}" for number in range(1, count + 1)])
     work = Workload(borg_rows(500))
@@ -77,7 +77,7 @@ def test_a_minority_may_die_and_a_majority_stalls_until_one_is_back(case: Callab
         until(
             lambda: living.isdisjoint(name for _, name in voters.alerts()),
             lambda: f"the end of {sorted(voters.alerts())}",
-            patience_s=180,
+            timeout_s=180,
         )
     here.judge(work)
 
@@ -94,7 +94,7 @@ def test_voters_and_fold_version_change_under_load(case: Callable[..., Case]) ->
             voters.start(name, "--slot", slot).wait_for_line("ready", drip)
         voters.await_blocks(5, load, "of the first voters")
         config = voters.config("r4")
-        here.finality("site", "voters", "r2", "r3", "r9", "r8", "--wait", "60", config=config).ends(1, drip)
+        here.finality("site", "voters", "r2", "r3", "r9", "r8", "--wait", "60", config=config).assert_exits(1, drip)
         _told(here, config, 0, "site", "voters", "r2", "r3", "r4", "--wait", "120")
         voters.running["r1"].stop()
         voters.await_blocks(3, load, "of the new voters")
@@ -122,7 +122,7 @@ def test_voters_and_fold_version_change_under_load(case: Callable[..., Case]) ->
 
 
 @pytest.mark.parametrize("count", [3, pytest.param(20, marks=pytest.mark.chaos)])
-def test_another_leads_after_a_clean_stop_and_after_a_kill(case: Callable[..., Case], count: int) -> None:
+def test_leader_changes_after_a_clean_stop_and_after_a_kill(case: Callable[..., Case], count: int) -> None:
     """Times are printed, and bounded only so far as a busy machine allows."""
     names = ("r1", "r2", "r3")
     work = Workload(borg_rows(300 + 100 * count))

@@ -31,9 +31,7 @@ def whole(client: redis.Redis) -> list[tuple[bytes, int, bytes]]:
 
 
 @pytest.mark.parametrize("frozen_s", [5.0, pytest.param(30.0, marks=pytest.mark.chaos)])
-def test_a_redis_that_freezes_forgets_or_remembers_too_much_harms_nobody(
-    case: Callable[..., Case], frozen_s: float
-) -> None:
+def test_frozen_wiped_or_rewound_redis_quarantines_no_voter(case: Callable[..., Case], frozen_s: float) -> None:
     names = ("r1", "r2", "r3")
     work = Workload(borg_rows(500))
     here = case(voters=names, partitions=1)

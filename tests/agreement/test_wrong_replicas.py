@@ -54,7 +54,7 @@ def test_wrong_replicas_are_outvoted_and_named(case: Callable[..., Case]) -> Non
         for days in (3_000, 3_600):
             path = here.folder / f"{days}.yaml"
             path.write_text(CONTRACT % days)
-            here.finality("contracts", "apply", str(path), "--wait", "120").ends(0)
+            here.finality("contracts", "apply", str(path), "--wait", "120").assert_exits(0)
         here.await_outcomes(work, here.feed_load(work))
         orders = voters.await_alert("QUARANTINED", "r4").alert
         reads = voters.await_alert("QUARANTINED", "r5").alert
@@ -80,7 +80,7 @@ def test_wrong_replicas_are_outvoted_and_named(case: Callable[..., Case]) -> Non
     assert max(ticks(here)) <= time.time_ns(), "no fast clock moved it"
 
 
-def test_a_learner_says_what_it_would_say_otherwise(case: Callable[..., Case]) -> None:
+def test_diverging_learner_alerts_at_the_first_different_entry(case: Callable[..., Case]) -> None:
     """It takes the older of two contract versions, never votes, and goes on after the first difference."""
     work = Workload(borg_rows(300))
     here = case(partitions=1)
@@ -88,14 +88,14 @@ def test_a_learner_says_what_it_would_say_otherwise(case: Callable[..., Case]) -
     for days in (3_000, 3_600):
         path = here.folder / f"{days}.yaml"
         path.write_text(CONTRACT % days)
-        here.finality("contracts", "apply", str(path), "--wait", "120").ends(0)
+        here.finality("contracts", "apply", str(path), "--wait", "120").assert_exits(0)
     here.await_outcomes(work, here.feed_load(work))
     sound = here.launch("learner", "--replica", "sound")
     wrong = here.launch("learner", "--replica", "wrong", "--plant", "contracts")
     wrong.wait_for_line("DIFFERS: primary partition 0, wrong")
     wrong.wait_for_line("wrong compared ")
     sound.wait_for_line("sound compared ")
-    said = next(row for row in sound.said.splitlines() if row.startswith("sound compared "))
+    said = next(row for row in sound.output.splitlines() if row.startswith("sound compared "))
     assert re.fullmatch(r"sound compared ([0-9,]+) entries with the quorum's: EQUAL \1", said), said
     here.judge(work)
     (only,) = [told for told in read_alerts(here.kafka, here.site.names).values() if told.open]
@@ -108,7 +108,7 @@ def test_a_learner_says_what_it_would_say_otherwise(case: Callable[..., Case]) -
     assert only.alert.cause.endswith(": contract")
 
 
-def test_the_right_one_of_three_cannot_know_it(case: Callable[..., Case]) -> None:
+def test_correct_minority_is_quarantined_and_verify_finds_the_fault(case: Callable[..., Case]) -> None:
     """Two are wrong alike: they are the quorum. The third is quarantined, and told that the majority may be wrong; the
     refold finds out who is."""
     names = ("r1", "r2", "r3")
@@ -127,12 +127,12 @@ def test_the_right_one_of_three_cannot_know_it(case: Callable[..., Case]) -> Non
     assert alert.index == first.number
     assert alert.position == first.position
     verify = here.finality("verify")
-    verify.ends(4)
-    assert f"index {first.number} (input position {first.position})" in verify.said
+    verify.assert_exits(4)
+    assert f"index {first.number} (input position {first.position})" in verify.output
 
 
 @pytest.mark.parametrize("fault", ["stuck:200", "slow:200", "fold:200", "forger", "liar"])
-def test_a_leader_that_cannot_serve_gives_way(case: Callable[..., Case], fault: str) -> None:
+def test_faulty_leader_is_replaced(case: Callable[..., Case], fault: str) -> None:
     """It renews its lease, but its reader is stuck, its fold lags or is wrong, or nobody accepts its blocks, even where
     they name a quorum: that one signed something else."""
     names = ("r1", "r2", "r3")

@@ -19,7 +19,7 @@ from statistics import median, quantiles
 from urllib.parse import quote
 
 from bench.bench_rows import Row, Table
-from finality.api.caller_identity import EVERYBODY, Visitor
+from finality.api.caller_identity import EVERYBODY, Principal
 from finality.api.http.app import build_app
 from finality.api.http.change_stream import Changes
 from finality.api.http.serve import Server
@@ -96,7 +96,7 @@ def _fill(path: Path) -> None:
 class _Everybody:
     """An `Access`."""
 
-    def visitor(self, headers: object, cookies: object) -> Visitor | None:
+    def principal(self, headers: object, cookies: object) -> Principal | None:
         return EVERYBODY
 
 

@@ -33,7 +33,7 @@ __all__ = ["backlog"]
 _COPIES = 7  # of the sample, each a tenant of its own: 1.1 million entries
 _VOTERS = ("r1", "r2", "r3")
 _SILENCE_S = 8.0  # without a block: all is done; longer than a lease
-_PATIENCE_S = 240.0
+_TIMEOUT_S = 240.0
 
 
 def _fill(site: OpenSite) -> None:
@@ -61,8 +61,8 @@ def _await_end(site: OpenSite, voters: VoterProcesses, began: float) -> float:
             last = max(last, record.timestamp / 1000)
             heard = time.time()
         voters.check()
-        if time.time() - began > _PATIENCE_S:
-            raise Failed(f"bench: the backlog is not done after {_PATIENCE_S:.0f} s")
+        if time.time() - began > _TIMEOUT_S:
+            raise Failed(f"bench: the backlog is not done after {_TIMEOUT_S:.0f} s")
     reader.close()
     return last
 

@@ -44,7 +44,7 @@ _ROUNDS = 5
 _DISTANCES_MS = (0, 20, 80)
 _RATE = 1_000  # records of 300 B a second
 _SECONDS = 6
-_PATIENCE_S = 120.0
+_TIMEOUT_S = 120.0
 _MAKERS = ("copier", "MirrorMaker 2")
 
 
@@ -88,7 +88,7 @@ class Copying:
         began = time.monotonic()
         while self.copied < self._sent:
             self.read()
-            if time.monotonic() - began > _PATIENCE_S or self.process.code is not None:
+            if time.monotonic() - began > _TIMEOUT_S or self.process.code is not None:
                 raise Failed(f"bench: {self.copied} of {self._sent} records were copied by {self.process}")
         assert self.copied == self._sent, "something was copied twice"
 
@@ -121,7 +121,7 @@ class Copying:
                 found += _ages(self.read())
         while self.copied < self._sent:
             found += _ages(self.read())
-            if time.monotonic() - began > _PATIENCE_S:
+            if time.monotonic() - began > _TIMEOUT_S:
                 raise Failed(f"bench: {self.process} is too slow")
         return sorted(found[len(found) // 6 :])  # the first second is left out
 

@@ -32,7 +32,7 @@ _CHANNEL = "#summary"
 _IDLE_S = 15
 _SCRAPES = 10
 _PROBE_GAP_S = 1.0
-_PATIENCE_S = 900
+_TIMEOUT_S = 900
 _CONTRACT = {
     "apiVersion": "finality.dev/v1alpha1",
     "kind": "StatefulJob",
@@ -60,7 +60,7 @@ class LargeSite:
         )
         served = start(folder, "serve", "serve", "--local")
         running.callback(served.process.stop)
-        until(lambda: served.page("/readyz")[0] == 200, "readiness", patience_s=_PATIENCE_S)
+        until(lambda: served.page("/readyz")[0] == 200, "readiness", timeout_s=_TIMEOUT_S)
         self.url = served.url
         self.client = Finality(self.url)
         self._fill()
@@ -99,7 +99,7 @@ class LargeSite:
                 reports = [report | {"name": f"job-{number}"} for number in range(first, first + _BATCH)]
                 until(lambda body=reports: request(f"{self.url}/api/v1/script-runs", body)[0] < 300, "the reports")
         index = max(self._folder.rglob("*.sqlite"), key=lambda file: file.stat().st_size)
-        until(lambda: indexed_outcomes(index) >= SERIES * _RUNS, "the outcomes", patience_s=_PATIENCE_S)
+        until(lambda: indexed_outcomes(index) >= SERIES * _RUNS, "the outcomes", timeout_s=_TIMEOUT_S)
         self.client.set_destinations([_CHANNEL], contract="fleet")
 
 
@@ -109,7 +109,7 @@ def _summary(site: LargeSite) -> Callable[[], None]:
     time.sleep(max(0.0, due - time.time()))
 
     def await_summary() -> None:
-        until(lambda: site.slack.channels[_CHANNEL], "the summary", patience_s=_PATIENCE_S)
+        until(lambda: site.slack.channels[_CHANNEL], "the summary", timeout_s=_TIMEOUT_S)
         text = site.slack.channels[_CHANNEL][0].text
         assert f"{SERIES * _RUNS:,} runs" in text, text
 

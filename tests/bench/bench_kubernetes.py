@@ -53,9 +53,11 @@ def _run_jobs(cluster: Cluster, first: int, end: int) -> None:
     for number in range(first, end):
         job = job_manifest(f"j{number}")
         job["spec"]["template"]["spec"]["nodeName"] = "node-1"
-        cluster.ask("POST", "/apis/batch/v1/namespaces/default/jobs", job)
+        cluster.request("POST", "/apis/batch/v1/namespaces/default/jobs", job)
     pending = "/api/v1/namespaces/default/pods?fieldSelector=status.phase=Pending"
-    for pod in until(lambda: len(found := cluster.ask("GET", pending)["items"]) == end - first and found, "the Pods"):
+    for pod in until(
+        lambda: len(found := cluster.request("GET", pending)["items"]) == end - first and found, "the Pods"
+    ):
         cluster.set_pod(pod, "Running", _RUNNING)
 
 
@@ -72,7 +74,7 @@ def _peak_mb(cluster: Cluster, config: Path, count: int) -> float:
     words = ("run", "kubernetes", "--index", str(index))
     collector = finality(config.with_name("collector.log"), config, *words, fresh=True)
     try:
-        until(lambda: running() == count, lambda: f"{count} Jobs, not {running()}: {collector}", patience_s=600)
+        until(lambda: running() == count, lambda: f"{count} Jobs, not {running()}: {collector}", timeout_s=600)
         return int(re.findall(r"VmHWM:\s+(\d+)", Path(f"/proc/{collector.pid}/status").read_text())[0]) / 1_000
     finally:
         collector.stop()

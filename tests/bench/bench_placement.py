@@ -21,7 +21,7 @@ from bench.bench_rows import Row, Table
 from finality.core.contracts.contract import contract_of_tree
 from finality.core.results.node_reports import NodeReport, Pressure
 from finality.features.placement.capacity_ledger import Claim
-from finality.features.placement.node_performance import Run
+from finality.features.placement.node_performance import NodeRun
 from finality.features.placement.nodes import Use, node_of
 from finality.features.placement.policy_validation import Capacity, admit_policies
 from finality.features.placer.server import PlacerServer
@@ -55,9 +55,9 @@ def _busy_desk() -> PlacerState:
         for pod in range(10):
             use = Claim(f"t{pod}", f"{number}", "default", name, chance.randrange(3_000), 1 << 30)
             engine.book.set_pod("default", f"{number}-{pod}", use)
-        engine.evidence.add("t", f"other {number}", "", Run(name, name, now, number % 5 == 0))
+        engine.evidence.add("t", f"other {number}", "", NodeRun(name, name, now, number % 5 == 0))
     for number in range(500):
-        engine.evidence.add("t", "s", "", Run(f"{number}", chance.choice(_NODES), now, chance.random() < 0.1, 30.0))
+        engine.evidence.add("t", "s", "", NodeRun(f"{number}", chance.choice(_NODES), now, chance.random() < 0.1, 30.0))
     state = {"at": int(now * 1_000), "stable_seconds": 9, "pressure": Pressure(0.1, 0.0, 0.2)}
     engine.set_reports({name: NodeReport(node=name, cpu_drift=chance.random() / 1.9, **state) for name in _NODES}, now)
     engine.policies = {"t": [policy(actions=_ACTIONS, max_end_to_end_delay_ms=42)]}
@@ -92,7 +92,9 @@ def placement() -> list[Table]:
     with serving(desk) as ours, closing(PlacerServer(Address("127.0.0.1", 0), desk.options, idle)) as bare:
         connections = [HTTPConnection(*server.address) for server in (ours, bare)]
         for number in range(_PODS):
-            desk.engine.evidence.add("t", "s", "", Run(f"new {number}", _NODES[number % 1_000], time.time(), False, 30))
+            desk.engine.evidence.add(
+                "t", "s", "", NodeRun(f"new {number}", _NODES[number % 1_000], time.time(), False, 30)
+            )
             for connection, own in zip(connections, times, strict=True):
                 own.append(_both_verbs(connection, number))
             desk.engine.withdraw(desk.pending.pop(f"u{number}").request.key)

@@ -26,7 +26,7 @@ from finality.site.setup import apply_setup
 __all__ = ["PARTITIONS", "Clock", "Follower", "Spent", "drive", "new_site", "spare_garbage"]
 
 PARTITIONS = 4
-_PATIENCE_S = 120.0
+_TIMEOUT_S = 120.0
 
 
 class Clock:
@@ -63,8 +63,8 @@ def drive(step: Callable[[], object], done: Callable[[], bool], what: str) -> Sp
     while not done():
         if step() == 0:
             time.sleep(0.001)  # as the services do
-        if time.monotonic() - wall > _PATIENCE_S:
-            raise Failed(f"bench: {what} did not end within {_PATIENCE_S:.0f} s")
+        if time.monotonic() - wall > _TIMEOUT_S:
+            raise Failed(f"bench: {what} did not end within {_TIMEOUT_S:.0f} s")
     return Spent(time.process_time() - cpu, time.monotonic() - wall)
 
 

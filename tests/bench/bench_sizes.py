@@ -104,7 +104,7 @@ class _Site:
             self.idle = self.cpu_s(lambda: time.sleep(5)) / 5
             return self.idle < 0.15
 
-        until(is_idle, "an idle server", patience_s=400)
+        until(is_idle, "an idle server", timeout_s=400)
 
     def measure_rest(self) -> None:
         """Measure the idle cost over whole periods of the background work, once the rest of the import is over."""

@@ -66,7 +66,7 @@ def storm() -> list[Table]:
             command += ["--listen", "127.0.0.1:0"] * (name == "validator")
             process = Running(name, command, stack.home / f"{name}.log", stack.home, fresh=True)
             running.callback(process.stop)
-        until(lambda: "alerts_begin" in process.said, "the validator")
+        until(lambda: "alerts_begin" in process.output, "the validator")
         sender = running.enter_context(closing(OwnEvents(site)))
         for number in (1, 2):  # The first one waits for ingest to start.
             began = time.monotonic()

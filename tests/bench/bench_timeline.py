@@ -45,7 +45,7 @@ _SHAPES = {
 
 
 class _Everybody:
-    def visitor(self, headers, cookies):
+    def principal(self, headers, cookies):
         return EVERYBODY
 
 

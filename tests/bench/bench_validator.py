@@ -25,7 +25,7 @@ from finality.core.names import Names
 from finality.core.records import EVENT, KIND, TICK, Record
 from finality.features.schedules import checker, input_runs
 from finality.features.schedules.validation_and_slots import slots
-from support.api.kept_notes import KeptNotes
+from support.api.kept_notes import InMemoryNotes
 from support.contract_documents import contract
 
 __all__ = ["validator"]
@@ -54,7 +54,7 @@ class _Site:
         self.names = Names()
         self.genesis = SimpleNamespace(partitions=1)
         self.now = _START
-        self.notes = KeptNotes()
+        self.notes = InMemoryNotes()
         self.unread: list[Record] = []
         self.sent: list[dict[str, Any]] = []
 

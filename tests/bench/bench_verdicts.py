@@ -22,8 +22,8 @@ __all__ = ["verdicts"]
 _ROUNDS = 3
 _COMPARED = {"series": 200, "imported": 50, "waiting": 10}  # The last two are the runs of each series.
 _GROWING = {"long": 100_000, "short": 100, "rounds": 5}
-_MOST_OF_RELEASE = 1.1
-_MOST_GROWTH = 1.2
+_MAX_OF_RELEASE = 1.1
+_MAX_GROWTH = 1.2
 
 
 def _costs(turn: str, sizes: dict[str, int], root: Path) -> dict:
@@ -54,7 +54,7 @@ def _beside_release(sizes: dict[str, int], rounds: int) -> Table:
         ours, theirs = ([pair[build][work] for pair in results] for build in (0, 1))
         ratios.append(ratio_of(f"verdicts_{work}_to_release", ours, theirs))
         rows.append(Row(f"{work}, {LAST_RELEASE}", statistics.median(theirs) * 1e3, "ms"))
-        goal = _goal(1 / ratios[-1].median, _MOST_OF_RELEASE)
+        goal = _goal(1 / ratios[-1].median, _MAX_OF_RELEASE)
         rows.append(Row(f"{work}, this build", statistics.median(ours) * 1e3, "ms", note=goal))
     heading = "CPU time for {series} series, each with {imported} imported runs and a backlog of {waiting}"
     return Table(heading.format(**sizes), rows, tuple(ratios))
@@ -65,7 +65,7 @@ def _growth(sizes: dict[str, int]) -> Table:
     costs = _costs("grow", sizes, ROOT)
     pairs = zip(costs["long"], costs["short"], strict=True)
     ratio = Ratio("verdicts_entry_growth", [long / short for long, short in pairs])
-    notes = {"short": "", "long": _goal(ratio.median, _MOST_GROWTH)}
+    notes = {"short": "", "long": _goal(ratio.median, _MAX_GROWTH)}
     rows = [
         Row(f"series with {sizes[size]:,} runs", statistics.median(costs[size]) * 1e3, "ms", note=note)
         for size, note in notes.items()

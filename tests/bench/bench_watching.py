@@ -9,7 +9,7 @@ from __future__ import annotations
 from prometheus_client import generate_latest
 
 from bench.bench_rows import Row, Table, cpu_us
-from finality.core.metrics import FIGURES, Figure, Spread
+from finality.core.metrics import METRIC_DEFINITIONS, MetricSample, Spread
 from finality.runtime.service_log import ServiceLog, plain_lines
 from finality.runtime.telemetry.collect import ServiceMetrics, registry_of
 from finality.runtime.telemetry.health import Pulse
@@ -25,11 +25,11 @@ _PARTITIONS = 8
 class _Service:
     """As many numbers as a reconciler has."""
 
-    def figures(self) -> list[Figure]:
-        found = [Figure("finality_quorum_seconds", Spread())]
-        for name, meaning in FIGURES.items():
+    def metrics(self) -> list[MetricSample]:
+        found = [MetricSample("finality_quorum_seconds", Spread())]
+        for name, meaning in METRIC_DEFINITIONS.items():
             if meaning.labels == ("partition",):
-                found += [Figure(name, 1, (str(partition),)) for partition in range(_PARTITIONS)]
+                found += [MetricSample(name, 1, (str(partition),)) for partition in range(_PARTITIONS)]
         return found
 
 

@@ -22,11 +22,11 @@ from support.waiting import until
 WORKFLOWS = 250
 STEPS = 500
 UPDATES = 100
-MOST_MB = 300
+MAX_MB = 300
 
 
 def workflows() -> list[Table]:
-    """Fails if the peak exceeds `MOST_MB`."""
+    """Fails if the peak exceeds `MAX_MB`."""
 
     def send(events: Sequence[Event]) -> None:
         for event in events:
@@ -40,7 +40,7 @@ def workflows() -> list[Table]:
         total = WORKFLOWS * (STEPS + 1)
         term = Term(context.kubernetes, client, collector, has_site=False)
         try:
-            until(lambda: term.step(lambda: True) >= 0 and collector.sent == total, "all events", patience_s=600)
+            until(lambda: term.step(lambda: True) >= 0 and collector.sent == total, "all events", timeout_s=600)
         finally:
             term.close(is_leader=False)
         stream = Stream(Resource("argoproj.io", "v1alpha1", "workflows"), "")
@@ -48,7 +48,7 @@ def workflows() -> list[Table]:
             collector.take(Item(stream, "MODIFIED", workflow(0, STEPS, done, 1 + done)))
         collector.commit()
     peak = _peak_mb()
-    assert peak < MOST_MB, f"the collector took {peak:.0f} MB"
+    assert peak < MAX_MB, f"the collector took {peak:.0f} MB"
     rows = [
         Row("peak memory before the list", idle, "MB"),
         Row(f"peak memory with {WORKFLOWS} workflows of {STEPS} steps", peak, "MB"),

@@ -20,7 +20,7 @@ from finality.core.log.genesis import FOLD_VERSION
 from finality.core.records import Record
 from finality.sources.event_rules import RuleSettings, with_rules
 from finality.sources.registry import build, pick
-from finality.verify.history import Run, Stored, verify_history
+from finality.verify.history import LogRange, Stored, verify_history
 from finality.workers.ingest import IngestOptions
 from finality.workers.ingest.delays import Delays
 from finality.workers.ingest.map_batch import BatchMapper, Session
@@ -62,7 +62,7 @@ def ingest_cost(path: str) -> tuple[float, object]:
 def verify_cost(path: str) -> tuple[float, object]:
     """For each event, to check a partition's blocks and recompute its entries as `finality verify` does on one core."""
     genesis, home, inputs, log, events = pickle.loads(Path(path).read_bytes())
-    stored = Stored([Run(0, lambda offset: log[offset:])], [Run(0, lambda offset: inputs[offset:])])
+    stored = Stored([LogRange(0, lambda offset: log[offset:])], [LogRange(0, lambda offset: inputs[offset:])])
     check = partial(verify_history, genesis, home=home, stored=stored)
     parallel = find_spec("finality.verify.parallel_checks") and import_module("finality.verify.parallel_checks")
     gc.collect()

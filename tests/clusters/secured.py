@@ -122,7 +122,7 @@ class Secured:
             file.write_text("\n".join(f"{name}={value}" for name, value in options.items()) + "\n")
             broker.begin()
         for broker in stack.every_broker:
-            until(broker.question(1), f"{broker.name}; see {stack.home}", patience_s=DEADLINE_S)
+            until(broker.question(1), f"{broker.name}; see {stack.home}", timeout_s=DEADLINE_S)
 
     @property
     def open_address(self) -> str:

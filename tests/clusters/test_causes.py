@@ -13,7 +13,7 @@ from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.connection_check import greet
 from finality.lab.stack.tcp_ports import HOST
 
-MOST_S = 30.0  # by its own bound 8; a starved machine adds to that
+MAX_S = 30.0  # by its own bound 8; a starved machine adds to that
 
 
 def _tls(secured: Secured, authority: Authority) -> dict[str, str]:
@@ -40,7 +40,7 @@ CAUSES: dict[str, tuple[Callable[[Secured], dict[str, str]], int, str]] = {
 
 
 @pytest.mark.parametrize("cause", CAUSES)
-def test_who_is_not_let_in_learns_why(cause: str, secured: Secured) -> None:
+def test_connection_failure_reports_its_cause_promptly_in_one_line(cause: str, secured: Secured) -> None:
     options, code, words = CAUSES[cause]
     settings = KafkaSettings.of(options(secured))
     began = time.monotonic()
@@ -48,8 +48,8 @@ def test_who_is_not_let_in_learns_why(cause: str, secured: Secured) -> None:
         greet(settings)
     assert caught.value.exit_code == code
     assert "\n" not in str(caught.value)
-    assert time.monotonic() - began < MOST_S
+    assert time.monotonic() - began < MAX_S
 
 
-def test_a_certificate_lets_in(secured: Secured) -> None:
+def test_client_certificate_authenticates(secured: Secured) -> None:
     greet(KafkaSettings.of(_tls(secured, secured.authority)))

@@ -14,20 +14,20 @@ from finality.site.open_site import redis_options
 from support.cases.fault_case import Case
 
 
-def test_what_loses_records_or_stops_votes_is_found_and_nothing_else(case: Callable[..., Case]) -> None:
+def test_check_reports_only_settings_that_lose_records_or_block_votes(case: Callable[..., Case]) -> None:
     here = case(sources=())
     here.set_input("compression.type", "producer")  # as a provider may fix it: no record is lost by that
-    here.finality("setup", "check").ends(0)
+    here.finality("setup", "check").assert_exits(0)
     here.set_input("retention.ms", 3_600_000)
     away = here.context("away", "redis://127.0.0.1:1/0")
     found = here.finality("setup", "check", "--json", config=away)
-    found.ends(1)
-    assert '"vote store"' in found.said
-    assert '"retention.ms"' in found.said
-    assert "127.0.0.1:1 cannot be reached" in found.said
+    found.assert_exits(1)
+    assert '"vote store"' in found.output
+    assert '"retention.ms"' in found.output
+    assert "127.0.0.1:1 cannot be reached" in found.output
 
 
-def test_a_server_s_own_words_are_judged(case: Callable[..., Case]) -> None:
+def test_check_reports_redis_clock_skew_and_old_version(case: Callable[..., Case]) -> None:
     here = case(sources=())
     context = load_context(str(here.config))
     assert check_servers(context, "primary") == []
@@ -40,7 +40,7 @@ def test_a_server_s_own_words_are_judged(case: Callable[..., Case]) -> None:
     assert [row.found for row in judge(facts._replace(version=(6, 2, 14)), time.time())] == ["6.2.14"]
 
 
-def test_servers_are_looked_at_before_anything_is_written(case: Callable[..., Case]) -> None:
+def test_check_before_setup_inspects_servers_and_creates_no_topic(case: Callable[..., Case]) -> None:
     here = case(sources=())
     new = here.folder / "new.toml"
     new.write_text(here.config.read_text().replace(f'"{here.namespace}"', f'"{here.namespace}.new"'))
@@ -51,7 +51,7 @@ def test_servers_are_looked_at_before_anything_is_written(case: Callable[..., Ca
 
     before = topics()
     found = here.finality("setup", "check", "--json", config=new)
-    found.ends(2)
-    assert "finality setup apply" in found.said
-    assert '"differences": []' in found.said
+    found.assert_exits(2)
+    assert "finality setup apply" in found.output
+    assert '"differences": []' in found.output
     assert topics() == before

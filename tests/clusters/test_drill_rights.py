@@ -29,7 +29,7 @@ steps:
 """
 
 
-def test_a_drill_runs_and_cleans_up_with_its_rights(secured: Secured, sites: Callable[..., SiteCase]) -> None:
+def test_drill_runs_and_cleans_up_with_documented_permissions(secured: Secured, sites: Callable[..., SiteCase]) -> None:
     here = sites()
     page = (ROOT / "docs/recover/DRILLS.md").read_text().replace("NAMESPACE", here.namespace)
     grants = [

@@ -25,7 +25,7 @@ from support.web.token_server import token_server, unsigned_token
 AMAZON = "b-1.own.x1.c2.kafka.eu-west-1.amazonaws.com:9098"
 
 
-def test_by_scram_also_after_the_password_was_changed(secured: Secured, kafka: KafkaCase) -> None:
+def test_scram_authentication_follows_a_password_change(secured: Secured, kafka: KafkaCase) -> None:
     def is_accepted(password: str) -> bool:
         try:
             greet(KafkaSettings.of(secured.login("salted", password, "SCRAM-SHA-256")))
@@ -42,7 +42,7 @@ def test_by_scram_also_after_the_password_was_changed(secured: Secured, kafka: K
         greet(KafkaSettings.of(secured.login("salted", "first", "SCRAM-SHA-256")))
 
 
-def test_by_a_token_of_open_id_connect(secured: Secured) -> None:
+def test_oidc_token_authenticates(secured: Secured) -> None:
     options = secured.login("people", mechanism="OAUTHBEARER")
     with pytest.raises(UsageError, match=r"'sasl\.oauthbearer\.method' must be 'oidc'"):
         KafkaSettings.of(options)
@@ -82,7 +82,7 @@ def test_a_token_for_amazon_is_signed_for_the_cluster_s_region() -> None:
 
 
 @pytest.mark.usefixtures("keys")
-def test_such_a_token_reaches_the_broker(secured: Secured, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_msk_iam_token_needs_a_region_and_reaches_the_broker(secured: Secured, monkeypatch: pytest.MonkeyPatch) -> None:
     """One that is not Amazon's cannot read it, and says so; without a region none is made."""
     options = secured.login("people", mechanism=MSK_IAM)
     with pytest.raises(UsageError, match="set AWS_REGION"):

@@ -30,7 +30,7 @@ def _await_jobs(here: Case, count: int, *services: object) -> None:
     until(came, lambda: f"{count} jobs, there are {len(here.watch.latest_outcomes)}; {services}")
 
 
-def test_without_topic_ids_every_source_counts_and_an_upgrade_ends_nothing(
+def test_sources_without_topic_ids_are_ingested_across_a_broker_upgrade(
     secured: Secured, kafka: KafkaCase, case: Callable[..., Case]
 ) -> None:
     secured.old.is_old = True
@@ -63,7 +63,7 @@ def _read_all(here: Case) -> None:
     ingest.stop()
 
 
-def test_offsets_that_brokers_forgot_are_no_loss(kafka: KafkaCase, case: Callable[..., Case]) -> None:
+def test_expired_group_offsets_are_not_reported_as_data_loss(kafka: KafkaCase, case: Callable[..., Case]) -> None:
     """They forget those of a group that was away for a week; meanwhile retention takes what it had read."""
     here = case(sources=(SOURCE,), partitions=1)
     topic = here.site.names.raw(SOURCE)
@@ -80,7 +80,7 @@ def test_offsets_that_brokers_forgot_are_no_loss(kafka: KafkaCase, case: Callabl
     assert services[0].code is None
 
 
-def test_a_loss_is_named_also_when_the_offset_is_forgotten(kafka: KafkaCase, case: Callable[..., Case]) -> None:
+def test_data_loss_is_reported_even_without_group_offsets(kafka: KafkaCase, case: Callable[..., Case]) -> None:
     here = case(sources=(SOURCE,), partitions=1)
     topic = here.site.names.raw(SOURCE)
     group = here.site.names.group("ingest")
@@ -90,15 +90,17 @@ def test_a_loss_is_named_also_when_the_offset_is_forgotten(kafka: KafkaCase, cas
     kafka.fill(topic, _events("late", 20))
     delete_records(here.site, f"raw.{SOURCE}", 0, 25)
     ingest = here.launch("ingest")
-    ingest.ends(4)
-    assert "starts at 25, but ingest was at 20: retention deleted 5 unread offsets" in ingest.said
+    ingest.assert_exits(4)
+    assert "starts at 25, but ingest was at 20: retention deleted 5 unread offsets" in ingest.output
     command = here.finality("sources", "close-gap", SOURCE, "0")
-    command.ends(0)
-    assert "offsets 20 to 24 are recorded as lost" in command.said
+    command.assert_exits(0)
+    assert "offsets 20 to 24 are recorded as lost" in command.output
 
 
 @pytest.mark.parametrize("left", [0, 5])
-def test_a_first_start_begins_where_the_topic_does(left: int, kafka: KafkaCase, case: Callable[..., Case]) -> None:
+def test_first_start_reads_from_the_earliest_retained_offset(
+    left: int, kafka: KafkaCase, case: Callable[..., Case]
+) -> None:
     here = case(sources=(SOURCE,), partitions=1)
     kafka.fill(here.site.names.raw(SOURCE), _events("early", 20))
     delete_records(here.site, f"raw.{SOURCE}", 0, 20 - left)

@@ -36,7 +36,7 @@ def _by_cluster() -> Iterator[tuple[str, Node]]:
 
 
 @pytest.mark.parametrize("group", [_by_sentinel, _by_cluster])
-def test_a_failover_under_load_costs_nothing(
+def test_redis_failover_under_load_loses_no_outcome(
     group: Callable[[], contextmanager[tuple[str, Node]]], case: Callable[..., Case]
 ) -> None:
     work = Workload(borg_rows(200))
@@ -67,7 +67,7 @@ def _leads(store: RedisVoteStore) -> bool:
     return found is not None and all(view.lease is not None for view in found.values())
 
 
-def test_a_demoted_server_is_left_for_the_one_in_charge() -> None:
+def test_client_moves_from_a_demoted_server_to_the_new_primary() -> None:
     with nodes() as (folder, running):
         running += [Node(folder, port) for port in choose_ports(2)]
         first, second = running
@@ -91,7 +91,7 @@ def test_one_of_several_servers_is_enough_to_start() -> None:
             _store(f"redis://{NOWHERE}/0").check()
 
 
-def test_sentinels_that_know_no_such_name_say_so() -> None:
+def test_unknown_sentinel_service_name_is_reported() -> None:
     with (
         with_sentinel() as (_, _, sentinel),
         pytest.raises(DependencyError, match="does not know the service 'vote'; check the name"),

@@ -37,7 +37,7 @@ def now_ms():
     return time.time_ns() // 10**6
 
 
-def test_services_keep_working_and_the_status_names_what_is_missing(secured, sites, monkeypatch, request):
+def test_services_keep_working_and_status_lists_missing_acls(secured, sites, monkeypatch, request):
     here = sites(sources=("google-borg", "canonical"))
     receiver = WebhookServer(now_ms)
     request.addfinalizer(receiver.close)

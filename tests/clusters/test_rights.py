@@ -53,12 +53,12 @@ def _written(path: Path, namespace: str, secured: Secured, user: str) -> Path:
     return path
 
 
-def test_every_service_does_all_its_work_with_its_rights(secured: Secured, sites: Callable[..., SiteCase]) -> None:
+def test_listed_permissions_suffice_for_every_service(secured: Secured, sites: Callable[..., SiteCase]) -> None:
     """Also what happens once in a while: a state is flushed, and an empty site begins from it."""
     here = sites(digest_every=50, sources=("google-borg", "canonical"))
     for site in (here.site, here.dr):
         assert add_missing(site.kafka, grants_of(here.site.names, PRINCIPALS))
-    here.finality("setup", "check", "--acls", *OPTIONS).ends(0)
+    here.finality("setup", "check", "--acls", *OPTIONS).assert_exits(0)
     work = Workload(borg_rows(200))
     load = here.raw_load(work, each=10)
     configs = {
@@ -83,7 +83,7 @@ def test_every_service_does_all_its_work_with_its_rights(secured: Secured, sites
         here.expire("log", partition, marker.block_offset)
     running.append(here.launch("copier", "--site", "dr", config=configs["copier"]))
     running[-1].wait_for_line("ready", load.step)
-    assert "dr starts from its verified state" in running[-1].said
+    assert "dr starts from its verified state" in running[-1].output
     running.append(here.launch("reconciler", "--site", "dr", "--flush-ms", "0", config=configs["standby"]))
     here.write_input(0, b"\xff", ((KIND, REJECTED), (CAUSE, b"BROKEN")))
     here.await_outcomes(work, load)
@@ -91,7 +91,7 @@ def test_every_service_does_all_its_work_with_its_rights(secured: Secured, sites
     _api_lets_in(here, configs["api"])
     validator = here.finality("run", "validator", "--listen", "127.0.0.1:0", config=configs["validator"])
     until(
-        lambda: "job alerts are sent from this site" in validator.said, lambda: f"a validator that leads: {validator}"
+        lambda: "job alerts are sent from this site" in validator.output, lambda: f"a validator that leads: {validator}"
     )
     running.append(validator)
     _fleets_are_scaled(here, configs["scaler"])
@@ -158,7 +158,7 @@ def _api_lets_in(here: SiteCase, config: Path) -> None:
     tokens = Tokens(context)
     text = tokens.add("ci", "operator", ["*"]).text
     gate = access_of(context, "primary")
-    assert signed_in(gate, text).visitor.name == "ci"
+    assert signed_in(gate, text).principal.name == "ci"
     with TestClient(Litestar([intake_routes(context, gate)], exception_handlers=HANDLERS)) as client:
 
         def is_taken() -> bool:
@@ -171,7 +171,7 @@ def _api_lets_in(here: SiteCase, config: Path) -> None:
     gate.close()
 
 
-def test_set_up_needs_no_more_than_its_rights(secured: Secured, tmp_path: Path) -> None:
+def test_listed_permissions_suffice_for_setup(secured: Secured, tmp_path: Path) -> None:
     """And the command grants all others theirs."""
     config = _written(tmp_path / "setup.toml", "only.setup", secured, "setup")
     for site in ("primary", "dr"):

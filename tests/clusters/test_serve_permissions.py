@@ -25,13 +25,13 @@ def test_one_user_is_enough_for_both_roles_and_a_narrower_one_is_rejected(secure
         return Served(here.finality("serve", "--site", site, "--index", index, *OPTIONS, config=config))
 
     narrow = serve("api", "primary")
-    narrow.process.ends(2)
-    assert f"WRITE on topic {here.namespace}.input" in narrow.process.said
+    narrow.process.assert_exits(2)
+    assert f"WRITE on topic {here.namespace}.input" in narrow.process.output
 
     (here.folder / "voters.txt").write_text("r1 a-password\n")
     users = here.finality("setup", "redis-users", str(here.folder / "voters.txt"), "--serve")
-    users.ends(0)
-    lines = users.said.splitlines()
+    users.assert_exits(0)
+    lines = users.output.splitlines()
     with RedisServer(flavours()["valkey"], acl=lines) as redis:
         primary = serve("serve", "primary", redis.url, f'username = "{lines[1].split()[1]}", password = "a-password"')
         dr = serve("serve", "dr")

@@ -27,7 +27,7 @@ LESS: dict[str, tuple[str, str, Callable[[Right], bool], str]] = {  # user, serv
 }
 
 
-def test_a_missing_right_is_named(secured: Secured, case: Callable[..., Case]) -> None:
+def test_service_exits_at_startup_and_reports_a_missing_permission(secured: Secured, case: Callable[..., Case]) -> None:
     here = case()
     started = []
     for user, service, lacks, words in LESS.values():
@@ -39,23 +39,23 @@ def test_a_missing_right_is_named(secured: Secured, case: Callable[..., Case]) -
         config.write_text(f'namespace = "{here.namespace}"\n[sites.primary]\nkafka = {{{options}}}\n{redis}\n')
         started.append((here.launch(service, config=config), words.format(here.namespace)))
     for running, words in started:
-        running.ends(2)
-        assert words in running.said, str(running)
+        running.assert_exits(2)
+        assert words in running.output, str(running)
 
 
-def test_a_topic_that_takes_too_little_is_named(case: Callable[..., Case]) -> None:
+def test_too_small_max_message_bytes_stops_ingest_at_startup(case: Callable[..., Case]) -> None:
     here = case()
     here.set_input("max.message.bytes", 1500)
     ingest = here.launch("ingest")
-    ingest.ends(2)
-    assert "accepts records of up to 1500 bytes" in ingest.said
-    assert "max.message.bytes" in ingest.said
+    ingest.assert_exits(2)
+    assert "accepts records of up to 1500 bytes" in ingest.output
+    assert "max.message.bytes" in ingest.output
 
 
-def test_a_site_that_was_not_set_up_is_named(case: Callable[..., Case]) -> None:
+def test_command_on_an_uninitialized_site_suggests_setup_apply(case: Callable[..., Case]) -> None:
     here = case()
     path = here.folder / "other.toml"
     path.write_text(here.config.read_text().replace(here.namespace, f"{here.namespace}.other"))
     command = here.finality("jobs", "list", config=path)
-    command.ends(2)
-    assert "run `finality setup apply`" in command.said
+    command.assert_exits(2)
+    assert "run `finality setup apply`" in command.output

@@ -131,7 +131,7 @@ def test_a_site_that_took_over_reads_the_old_sources_too() -> None:
     assert args["ingest-from"] == ["run", "ingest", "--site", "dr", "--from", "primary"]
 
 
-def test_the_api_has_an_address_and_a_place_for_its_index() -> None:
+def test_api_has_a_service_and_a_volume_for_its_index() -> None:
     rows = documents(own={"api": {"enabled": True, "replicas": 2}})["own"]
     deployment = of_kind(rows, "Deployment")["api"]
     pod = deployment["template"]["spec"]
@@ -147,7 +147,7 @@ def test_the_api_has_an_address_and_a_place_for_its_index() -> None:
     assert {"port": 8080} in of_kind(rows, "NetworkPolicy")["try"]["ingress"][0]["ports"]
 
 
-def test_the_validator_has_an_address_for_programs() -> None:
+def test_validator_has_a_service_and_an_open_port() -> None:
     rows = documents(own={"validator": {"enabled": True}})["own"]
     deployment = of_kind(rows, "Deployment")["validator"]
     pod = deployment["template"]["spec"]
@@ -161,7 +161,7 @@ def test_the_validator_has_an_address_for_programs() -> None:
     assert {"port": 8090} in of_kind(rows, "NetworkPolicy")["try"]["ingress"][0]["ports"]
 
 
-def test_the_scaler_has_an_address_for_keda() -> None:
+def test_scaler_has_a_service_for_keda() -> None:
     rows = documents(own={"scaler": {"enabled": True}})["own"]
     deployment = of_kind(rows, "Deployment")["scaler"]
     pod = deployment["template"]["spec"]
@@ -292,7 +292,7 @@ def ask(folder: Path, *words: str) -> CommandResult:
     )
 
 
-def test_set_up_waits_for_strimzis_topics_and_takes_them(tmp_path: Path, kafka: KafkaCase) -> None:
+def test_setup_waits_for_strimzi_topics_and_adopts_them(tmp_path: Path, kafka: KafkaCase) -> None:
     namespace = fresh_name()
     plan = planned(tmp_path, "--partitions", "3", namespace=namespace, kafka=kafka.settings.servers)
     strimzi = {"enabled": True, "replicas": 1, "plan": plan}
@@ -349,7 +349,7 @@ POD = {
         (lambda pod, one: one.update(ports=[{"hostPort": 9464}]), "one: hostPort"),
     ],
 )
-def test_what_the_restricted_level_refuses(change: Callable[[Any, Any], object], found: str) -> None:
+def test_restricted_pod_security_check_finds_each_violation(change: Callable[[Any, Any], object], found: str) -> None:
     pod = copy.deepcopy(POD)
     assert refusals(pod) == []
     change(pod, pod["containers"][0])

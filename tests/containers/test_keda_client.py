@@ -48,7 +48,7 @@ def test_kedas_client_gets_the_size(tmp_path: Path) -> None:
     }
 
 
-def test_the_manuals_object_is_one_of_keda() -> None:
+def test_documented_scaled_object_matches_the_keda_schema() -> None:
     manual = (ROOT / "docs/capacity/SCALING.md").read_text("utf-8")
     (text,) = re.findall(r"^```yaml\n(apiVersion: keda.*?)^```$", manual, re.M | re.S)
     module = Path(go("list", "-m", "-f", "{{.Dir}}", "github.com/kedacore/keda/v2"))

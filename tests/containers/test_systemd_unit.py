@@ -40,14 +40,14 @@ def setting(name: str) -> str:
 
 @pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="needs systemd's own checker")
 @pytest.mark.parametrize("words", [("verify", "--man=no"), ("security", "--offline=yes", "--threshold=20")])
-def test_systemd_has_nothing_against_it(words: tuple[str, ...], unit: Path) -> None:
+def test_unit_passes_systemd_analyze(words: tuple[str, ...], unit: Path) -> None:
     """Neither a wrong setting, nor more than 2.0 of 10 points of exposure."""
     done = subprocess.run(["systemd-analyze", *words, unit], check=False, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
     assert done.stderr == ""
 
 
-def test_its_command_exists(tmp_path: Path) -> None:
+def test_exec_start_is_a_valid_command(tmp_path: Path) -> None:
     words = setting("ExecStart").removeprefix(f"{OURS}finality ").replace("%i", "ingest").replace("$OPTIONS", "--help")
     done = finality(*words.split(), folder=tmp_path)
     assert done.code == 0, done
@@ -68,7 +68,7 @@ def test_each_instance_keeps_its_own_index_in_the_only_folder_that_it_may_write(
     assert f" --index %S/{setting('StateDirectory')}/%i.sqlite $OPTIONS" in setting("ExecStart")
 
 
-def test_it_restarts_what_heals_by_a_restart() -> None:
+def test_unit_restarts_except_after_usage_and_integrity_errors() -> None:
     kept_down = {int(code) for code in setting("RestartPreventExitStatus").split()}
     assert kept_down == {UsageError.exit_code, IntegrityFault.exit_code}
     assert not kept_down & {Failed.exit_code, DependencyError.exit_code, Fenced.exit_code}

@@ -16,7 +16,7 @@ LOADED = "#content:not(:has(> .loading))"
 SECONDS = 120  # a busy machine may be slow; what is right comes at once
 
 
-class Visitor:
+class Principal:
     """A browser's window on the dashboard, with what is wrong so far. noisy: errors of requests are meant."""
 
     def __init__(

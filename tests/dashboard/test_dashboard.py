@@ -36,12 +36,12 @@ from support.web.visits import visited
 @pytest.mark.parametrize(
     "name", ["usual", "empty", "doubtful", "strange", "keyboard", "live", "trouble", "filters", "zones", "wording"]
 )
-def test_a_visit_finds_nothing_wrong(name: str) -> None:
+def test_browser_check_finds_no_problem(name: str) -> None:
     with DashboardServer() as server:
         assert visited(name, server.address) == []
 
 
-def test_a_visit_finds_what_is_wrong() -> None:
+def test_browser_check_detects_planted_problems() -> None:
     with DashboardServer() as server:
         said = " ".join(visited("bad", server.address))
     words = ["request: https", "too wide", "sideways", "image-alt", "TrustedHTML", "violates"]

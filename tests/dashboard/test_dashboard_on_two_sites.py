@@ -45,18 +45,18 @@ def test_every_page_shows_what_the_sites_hold(stack1: Stack, tmp_path: Path) -> 
         site.command("replay", "--source", "canonical", "bad.ndjson")
 
         def figures() -> tuple[int, int]:
-            summary = site.ask("summary")
+            summary = site.request("summary")
             return (summary["open"], sum(row["more"] for row in summary["broken"])) if summary else (0, 0)
 
         def alerted() -> dict[str, int]:
-            return {row["cause"]: row["jobs"] for row in site.ask("job-alerts") if row["contract"] == "borg"}
+            return {row["cause"]: row["jobs"] for row in site.request("job-alerts") if row["contract"] == "borg"}
 
         wanted = (4_009, VIOLATED + 5)  # The last five belong to the contract of the models.
-        until(lambda: figures() == wanted, lambda: f"all jobs; open and broken: {figures()}", patience_s=300)
+        until(lambda: figures() == wanted, lambda: f"all jobs; open and broken: {figures()}", timeout_s=300)
         until(lambda: alerted() == {"VIOLATED": VIOLATED, "UNPROVEN": 75}, lambda: f"all in alerts, not {alerted()}")
         for path in ("fleets", "dead-letters"):
-            until(lambda path=path: site.ask(path), path)
+            until(lambda path=path: site.request(path), path)
         listed = json.loads(site.command("series", "list", "--json"))["series"]
         assert listed
-        assert [row["last_run"] for row in listed] == [row["last_run"] for row in site.ask("series")["series"]]
+        assert [row["last_run"] for row in listed] == [row["last_run"] for row in site.request("series")["series"]]
         assert visited("whole", site.address, tmp_path) == []

@@ -20,7 +20,7 @@ BAD = """<!DOCTYPE html><html><title>Bad</title><body><img src="https://nowhere.
 
 
 @pytest.mark.parametrize("names", [USUAL, pytest.param(sorted(REPORTS.keys() - USUAL), marks=pytest.mark.chaos)])
-def test_a_browser_has_nothing_to_say_against_the_page(tmp_path: Path, names: list[str]) -> None:
+def test_drill_page_passes_the_browser_checks(tmp_path: Path, names: list[str]) -> None:
     pages = {name.replace(" ", "-"): page_of(REPORTS[name]) for name in names} | {"bad": BAD}
     for name, text in pages.items():
         (tmp_path / f"{name}.html").write_text(text)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from dashboard_visitor import Visitor
+from dashboard_visitor import Principal
 from playwright.sync_api import Browser, expect
 
 RUNS = "/jobs/acme/canonical/nightly/training"
@@ -12,7 +12,7 @@ RUNS = "/jobs/acme/canonical/nightly/training"
 
 def attempts(browser: Browser, base: str) -> list[str]:
     """One run's retry was cancelled, one has more attempts than its entry lists, and one has a single attempt."""
-    visitor = Visitor(browser, base)
+    visitor = Principal(browser, base)
     page = visitor.page
     rows = page.locator("#attempts tbody tr")
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dashboard_visitor import LOADED, Visitor
+from dashboard_visitor import LOADED, Principal
 from open_pages import SCREENS
 from playwright.sync_api import Browser, expect
 
@@ -13,7 +13,7 @@ def causes(browser: Browser, base: str) -> list[str]:
     """An engineer goes from the pair of labels to its runs, from a cell to its runs, and on to the slow run."""
     found = []
     for width, scheme, _ in SCREENS:
-        visitor = Visitor(browser, base, width, scheme)
+        visitor = Principal(browser, base, width, scheme)
         page = visitor.page
         visitor.open("/causes")
         visitor.look()

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from dashboard_visitor import Visitor
+from dashboard_visitor import Principal
 from playwright.sync_api import Browser, expect
 
 
 def many_contracts(browser: Browser, base: str) -> list[str]:
     """The list stays short, and paging, searching and old links each lead to a contract's own page."""
-    visitor = Visitor(browser, base)
+    visitor = Principal(browser, base)
     page = visitor.page
     names = visitor.page.locator(".contracts tbody th a")
     visitor.open("/contracts")

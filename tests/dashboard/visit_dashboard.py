@@ -11,7 +11,7 @@ import re
 import sys
 from collections.abc import Callable
 
-from dashboard_visitor import LOADED, PAGES, RANKING, SECONDS, SERIES, Visitor
+from dashboard_visitor import LOADED, PAGES, RANKING, SECONDS, SERIES, Principal
 from open_pages import SCREENS
 from playwright.sync_api import Browser, expect, sync_playwright
 from visit_attempts import attempts
@@ -46,7 +46,7 @@ def every_page(browser: Browser, base: str, case: str) -> list[str]:
     """Each page on both screens. Pages without data differ little, so the narrow screen is enough for them."""
     found = []
     for width, scheme, _ in SCREENS[1:] if case == "empty" else SCREENS:
-        visitor = Visitor(browser, base, width, scheme)
+        visitor = Principal(browser, base, width, scheme)
         visitor.control(case=case)
         visitor.page.goto(f"{base}/jobs")
         visitor.page.wait_for_selector(LOADED)
@@ -65,7 +65,7 @@ def every_page(browser: Browser, base: str, case: str) -> list[str]:
 def usual(browser: Browser, base: str) -> list[str]:
     """A line with jobs of all kinds; a reader is not refused what only operators see."""
     found = every_page(browser, base, "usual")
-    visitor = Visitor(browser, base)
+    visitor = Principal(browser, base)
     reader = {"name": "r", "role": "reader", "tenants": None}
     visitor.control(answers={"/session": reader, "/dead-letters": "nobody asks for this"})
     visitor.open("/sites")
@@ -76,7 +76,7 @@ def usual(browser: Browser, base: str) -> list[str]:
 def empty(browser: Browser, base: str) -> list[str]:
     """A new installation shows the line that reports a first job."""
     found = every_page(browser, base, "empty")
-    visitor = Visitor(browser, base)
+    visitor = Principal(browser, base)
     visitor.open("/")
     expect(visitor.page.locator(".welcome pre")).to_contain_text(f"FINALITY_URL={base} finality exec --name")
     return found + visitor.wrong
@@ -84,7 +84,7 @@ def empty(browser: Browser, base: str) -> list[str]:
 
 def doubtful(browser: Browser, base: str) -> list[str]:
     """The first page is green only when everything is known to be well."""
-    visitor = Visitor(browser, base)
+    visitor = Principal(browser, base)
     visitor.control(case="usual")
     summary, series, jobs, alerts = (
         visitor.context.request.get(f"{base}/api/v1/{path}").json()
@@ -120,7 +120,7 @@ def doubtful(browser: Browser, base: str) -> list[str]:
 def strange(browser: Browser, base: str) -> list[str]:
     """Names with markup, without end, from right to left, and with characters that nobody sees."""
     found = every_page(browser, base, "strange")
-    visitor = Visitor(browser, base)
+    visitor = Principal(browser, base)
     hostile = visitor.context.request.get(f"{base}/api/v1/jobs").json()["jobs"][0]["key"].replace("%", "%25")
     for path in (f"/jobs/{hostile}", *(page for page in PAGES if page not in (RANKING, "/alerts"))):
         visitor.open(path)
@@ -135,7 +135,7 @@ def strange(browser: Browser, base: str) -> list[str]:
 
 def bad(browser: Browser, base: str) -> list[str]:
     """What would be found, were it there."""
-    visitor = Visitor(browser, base)
+    visitor = Principal(browser, base)
     visitor.open("/")
     visitor.page.evaluate("""() => {
       const wide = document.createElement('div'), image = document.createElement('img')
@@ -151,7 +151,7 @@ def bad(browser: Browser, base: str) -> list[str]:
 
 def keyboard(browser: Browser, base: str) -> list[str]:
     """Everything is reached by keys, in order and visibly; the job's button works by them."""
-    visitor = Visitor(browser, base)
+    visitor = Principal(browser, base)
     found = []
     visitor.control(case="usual")
     page = visitor.page
@@ -187,7 +187,7 @@ def keyboard(browser: Browser, base: str) -> list[str]:
 
 def live(browser: Browser, base: str) -> list[str]:
     """A known row changes in its place; a new one waits for the reader; a lost server is told, and found again."""
-    visitor = Visitor(browser, base, noisy=True)
+    visitor = Principal(browser, base, noisy=True)
     visitor.control(case="usual")
     page = visitor.page
     visitor.open("/jobs")
@@ -215,7 +215,7 @@ def live(browser: Browser, base: str) -> list[str]:
 
 def trouble(browser: Browser, base: str) -> list[str]:
     """What cannot be shown says why and what to do; who must sign in does so where he is."""
-    visitor = Visitor(browser, base, 390, "dark", noisy=True)
+    visitor = Principal(browser, base, 390, "dark", noisy=True)
     page = visitor.page
     visitor.control(case="usual", down=503)
     visitor.open("/sites")
@@ -241,7 +241,7 @@ def trouble(browser: Browser, base: str) -> list[str]:
 
 def filters(browser: Browser, base: str) -> list[str]:
     """What is asked for stands in the address, in UTC, and in the fields again."""
-    visitor = Visitor(browser, base)
+    visitor = Principal(browser, base)
     visitor.control(case="usual")
     page = visitor.page
     visitor.open("/jobs?tenant=acme")
@@ -272,7 +272,7 @@ def zones(browser: Browser, base: str) -> list[str]:
         "Pacific/Kiritimati": "2026-05-04 17:00:00",
         "America/Los_Angeles": "2026-05-03 20:00:00",
     }.items():
-        visitor = Visitor(browser, base, zone=zone)
+        visitor = Principal(browser, base, zone=zone)
         visitor.control(case="usual")
         page = visitor.page
         jobs = visitor.context.request.get(f"{base}/api/v1/jobs").json()
@@ -292,7 +292,7 @@ def zones(browser: Browser, base: str) -> list[str]:
     return found
 
 
-def _switch_to_utc(visitor: Visitor, moment: str, local: str) -> None:
+def _switch_to_utc(visitor: Principal, moment: str, local: str) -> None:
     page = visitor.page
     shown = page.locator(f"tbody time[datetime='{moment}']").first
     page.get_by_role("button", name="Use UTC").click()
@@ -310,7 +310,7 @@ def reruns(browser: Browser, base: str) -> list[str]:
     """An operator sees a chain, reruns its job, and approves a request. The server has the answers of `RerunChain`."""
     found = []
     for width, scheme, _ in SCREENS:
-        visitor = Visitor(browser, base, width, scheme)
+        visitor = Principal(browser, base, width, scheme)
         page = visitor.page
         for job, word, sent in (("7f3c", "Rerun", "rerun-job"), ("91ab", "Approve", "approved")):
             visitor.open(f"/jobs/acme/kubernetes/prod/job/{job}")

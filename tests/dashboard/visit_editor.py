@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from dashboard_visitor import Visitor
+from dashboard_visitor import Principal
 from playwright.sync_api import Browser, expect
 
 
 def editor(browser: Browser, base: str) -> list[str]:
     """A reader can only preview. An operator corrects an error, previews a change and applies it."""
-    reader = Visitor(browser, base, 390, "dark")
-    operator = Visitor(browser, base)
+    reader = Principal(browser, base, 390, "dark")
+    operator = Principal(browser, base)
     reader.page.route("**/api/v1/session", lambda route: route.fulfill(json={"name": "r", "role": "reader"}))
     for visitor in (reader, operator):
         _preview(visitor)
@@ -19,7 +19,7 @@ def editor(browser: Browser, base: str) -> list[str]:
     return [*reader.wrong, *operator.wrong]
 
 
-def _preview(visitor: Visitor) -> None:
+def _preview(visitor: Principal) -> None:
     page = visitor.page
     page.clock.install()
     visitor.open("/contracts")
@@ -50,7 +50,7 @@ def _preview(visitor: Visitor) -> None:
     page.screenshot(path=f"editor-{page.viewport_size['width']}.png", full_page=True)
 
 
-def _apply(visitor: Visitor) -> None:
+def _apply(visitor: Principal) -> None:
     page = visitor.page
     area = page.get_by_label("Contract as YAML")
     status = page.locator("#editor-status")

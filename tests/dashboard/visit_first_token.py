@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from dashboard_visitor import Visitor
+from dashboard_visitor import Principal
 from playwright.sync_api import Browser, expect
 from visit_team import Member
 
 
 def first_token(browser: Browser, base: str) -> list[str]:
     """The dialog lists the series and creates their token, and the overview says when a report is rejected."""
-    user = Visitor(browser, base, noisy=True)
+    user = Principal(browser, base, noisy=True)
     page = user.page
     request = user.context.request
     event = {"job": "acme/canonical/prod/run/1", "series": "<b>load", "phase": "SUCCEEDED"}

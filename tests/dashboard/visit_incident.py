@@ -1,6 +1,6 @@
 """The visit of `visit_dashboard.py` that handles an incident. It saves screenshots in the current folder."""
 
-from dashboard_visitor import Visitor
+from dashboard_visitor import Principal
 from playwright.sync_api import expect
 
 
@@ -33,8 +33,8 @@ def _read(visitor, width):
 
 def incident(browser, base):
     """Find the root and the receipts on both screens, then acknowledge, silence and close the whole incident."""
-    phone = Visitor(browser, base, 390)
-    visitor = Visitor(browser, base)
+    phone = Principal(browser, base, 390)
+    visitor = Principal(browser, base)
     _read(phone, 390)
     _read(visitor, 1280)
     page = visitor.page

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from dashboard_visitor import Visitor
+from dashboard_visitor import Principal
 from playwright.sync_api import Browser, Page, expect
 
 _RUNS = "/jobs/acme/script/default/run/backup@"
@@ -20,7 +20,7 @@ def _is_shown(page: Page, selector: str) -> bool:
 
 def run_output(browser: Browser, base: str) -> list[str]:
     """It opens at the error, is searched by keyboard through a redraw, and is downloaded. Then come the other cases."""
-    visitor = Visitor(browser, base, noisy=True)
+    visitor = Principal(browser, base, noisy=True)
     page = visitor.page
     page.clock.install()
     visitor.open(f"{_RUNS}long")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dashboard_visitor import RANKING, Visitor
+from dashboard_visitor import RANKING, Principal
 from open_pages import SCREENS
 from playwright.sync_api import Browser, expect
 
@@ -11,7 +11,7 @@ def placement(browser: Browser, base: str) -> list[str]:
     """An engineer sees who borrows quota, and why a job did not get a node."""
     found = []
     for width, scheme, _ in SCREENS:
-        visitor = Visitor(browser, base, width, scheme)
+        visitor = Principal(browser, base, width, scheme)
         page = visitor.page
         visitor.open("/placement")
         expect(page.locator("#quotas tbody th")).to_have_text(["<b>batchBronze", "labSilver", "shopGold"])

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dashboard_visitor import LOADED, Visitor
+from dashboard_visitor import LOADED, Principal
 from open_pages import SCREENS
 from playwright.sync_api import Browser, expect
 
@@ -11,7 +11,7 @@ def promises(browser: Browser, base: str) -> list[str]:
     """An engineer sees the late import, what it endangers, what a past report was judged by, and the budget."""
     found = []
     for width, scheme, _ in SCREENS:
-        visitor = Visitor(browser, base, width, scheme)
+        visitor = Principal(browser, base, width, scheme)
         page = visitor.page
         visitor.open("/")
         expect(page.locator("#at-risk li")).to_contain_text(["expected to finish at", "import-today is late"])
@@ -51,7 +51,7 @@ def rollout(browser: Browser, base: str) -> list[str]:
     """An operator reads a rollout at the API of `support/across_runs/rolling_site.py`, advances it and aborts it."""
     found = []
     for width, scheme, _ in SCREENS:
-        visitor = Visitor(browser, base, width, scheme)
+        visitor = Principal(browser, base, width, scheme)
         visitor.open("/contracts")
         card = visitor.page.locator("article", has_text="Rollout of load")
         expect(card).to_contain_text("6 under the stable version (5.0%) 9 under the new version (7.5%)")

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from dashboard_visitor import PAGES, RANKING, SERIES, Visitor
+from dashboard_visitor import PAGES, RANKING, SERIES, Principal
 from open_pages import SCREENS
 from playwright.sync_api import Browser, expect
 
 
 def on_call(browser: Browser, base: str) -> list[str]:
     """Two weeks of twenty series: find the failure, read its error, acknowledge and silence it by keyboard."""
-    visitor = Visitor(browser, base)
+    visitor = Principal(browser, base)
     page = visitor.page
     visitor.open("/")
     rows = page.locator(".overview tbody tr")
@@ -48,7 +48,7 @@ def crowd(browser: Browser, base: str) -> list[str]:
     """54,042 jobs at the real API: the first page, a search, older pages, and a job with its proof."""
     found = []
     for width, scheme, _ in SCREENS:
-        visitor = Visitor(browser, base, width, scheme)
+        visitor = Principal(browser, base, width, scheme)
         page = visitor.page
         visitor.open("/")
         expect(page.locator("#others a.job")).to_have_count(5)
@@ -93,7 +93,7 @@ def whole(browser: Browser, base: str) -> list[str]:
     assert [path for path, _ in shown.values()] == [path for path in PAGES if path != SERIES]
     found = []
     for width, scheme, _ in SCREENS:
-        visitor = Visitor(browser, base, width, scheme)
+        visitor = Principal(browser, base, width, scheme)
         for name, (path, words) in shown.items():
             visitor.open(path)
             expect(visitor.page.locator("main")).to_contain_text(words)

@@ -6,14 +6,14 @@ import csv
 import json
 import re
 
-from dashboard_visitor import LOADED, Visitor
+from dashboard_visitor import LOADED, Principal
 from playwright.sync_api import Browser, expect
 
 RUNBOOK = "https://wiki.example.com/runbooks/billing"
 PROFILE = f"  owner: payments\n  description: Sends the <b>invoices.\n  runbook: {RUNBOOK}\n  severity: critical\n"
 
 
-class Member(Visitor):
+class Member(Principal):
     """A signed-in user, by default the administrator of a tenant."""
 
     def __init__(self, browser, base, tenant="beta", token=""):

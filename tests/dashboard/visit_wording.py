@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dashboard_visitor import Visitor
+from dashboard_visitor import Principal
 from playwright.sync_api import Browser
 
 CALL = """async ([module, name, ...values]) => {
@@ -46,7 +46,7 @@ PACES = [  # The durations are newest first.
 
 def wording(browser: Browser, base: str) -> list[str]:
     """Each case gives its expected text."""
-    visitor = Visitor(browser, base)
+    visitor = Principal(browser, base)
     visitor.open("/sites")
 
     def call(*values):

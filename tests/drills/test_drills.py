@@ -57,7 +57,7 @@ def drilled(folder: Path, *words: object) -> tuple[dict[str, Any], Path]:
 @pytest.mark.parametrize(
     "name", [pytest.param(one, marks=() if one == IN_CI else pytest.mark.chaos) for one in shipped()]
 )
-def test_a_drill_meets_its_goals_and_a_stranger_can_prove_it(name: str, tmp_path: Path) -> None:
+def test_drill_meets_its_goals_and_its_report_verifies_by_public_key(name: str, tmp_path: Path) -> None:
     report, folder = drilled(tmp_path, small(name, tmp_path), "--stack")
     assert (report["lost"], report["equal"]) == (0, True)
     assert report["load"]["records"] > 500
@@ -142,8 +142,8 @@ def test_the_next_drill_removes_what_a_killed_one_left(sites: Callable[..., Site
     until(lambda: not list((here.folder / "drills" / "runs").glob("*/")), "the end of its services")
     again = here.finality("drills", "run", planned, "--out", out)
     again.wait_for_line(f"removed the namespace {left}")
-    assert "left over from a drill that was killed" in again.said
-    until(lambda: again.code is not None, lambda: f"the end of {again}", patience_s=LONG_S)
+    assert "left over from a drill that was killed" in again.output
+    until(lambda: again.code is not None, lambda: f"the end of {again}", timeout_s=LONG_S)
     assert (topic_names(here.kafka, left), redis_keys(here, left)) == ([], set())
 
 
@@ -159,7 +159,7 @@ def test_a_drill_whose_server_dies_says_so_in_its_report(
     assert server is not None
     server.kill()
     try:
-        until(lambda: drill.code is not None, lambda: f"the end of {drill}", patience_s=LONG_S)
+        until(lambda: drill.code is not None, lambda: f"the end of {drill}", timeout_s=LONG_S)
     finally:
         server.start(deadline_s=120)
     (report,) = tmp_path.glob("*/report.json")

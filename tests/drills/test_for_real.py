@@ -42,7 +42,7 @@ class Supervisor:
 
     def step(self) -> None:
         """Start what was named since."""
-        named = [line for line in self._drill.said.splitlines(keepends=True) if line.startswith(START)]
+        named = [line for line in self._drill.output.splitlines(keepends=True) if line.startswith(START)]
         for line in named[self._done :]:
             if line.endswith("\n"):
                 self._here.finality(*shlex.split(line.removeprefix(START)))
@@ -65,7 +65,7 @@ def the_wrong_name_changes_nothing(here: SiteCase, scenario: Path) -> None:
 
 @pytest.mark.chaos
 @pytest.mark.parametrize("is_whole", [True, False], ids=["whole", "since a saved state"])
-def test_sites_in_use_go_there_and_back_and_a_stranger_can_prove_it(
+def test_live_switchover_and_back_gives_a_verifiable_report(
     is_whole: bool, sites: Callable[..., SiteCase], tmp_path: Path
 ) -> None:
     here = sites()

@@ -24,7 +24,7 @@ def status_of(site: ServedSite, path: str) -> int:
         return error.code
 
 
-def test_jobs_are_told_while_no_broker_answers(stack3: Stack, tmp_path: Path) -> None:
+def test_api_serves_jobs_while_all_brokers_are_frozen(stack3: Stack, tmp_path: Path) -> None:
     site = ServedSite(stack3, tmp_path)
     brokers = stack3.brokers()
     try:
@@ -33,8 +33,8 @@ def test_jobs_are_told_while_no_broker_answers(stack3: Stack, tmp_path: Path) ->
         for broker in brokers:
             broker.pause()
         assert site.outcomes().keys() >= known.keys()
-        assert site.ask(f"jobs/{JOB}/contract-state")["key"] == JOB
-        assert site.ask("summary")["outcomes"] is not None
+        assert site.request(f"jobs/{JOB}/contract-state")["key"] == JOB
+        assert site.request("summary")["outcomes"] is not None
         assert status_of(site, f"jobs/{JOB}/history") == 503
         for broker in brokers:
             broker.resume()

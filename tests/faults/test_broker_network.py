@@ -34,7 +34,9 @@ def proxied(tmp_path: Path) -> Iterator[tuple[Case, BrokerProxy]]:
 
 
 @pytest.mark.parametrize("seconds", [12.0, pytest.param(90.0, marks=pytest.mark.chaos)])
-def test_late_and_lost_answers_lose_and_repeat_nothing(proxied: tuple[Case, BrokerProxy], seconds: float) -> None:
+def test_delayed_and_dropped_broker_responses_lose_and_duplicate_nothing(
+    proxied: tuple[Case, BrokerProxy], seconds: float
+) -> None:
     here, proxy = proxied
     load = here.raw_load(Workload(borg_rows(20_000)), each=2)
     services = {name: here.launch(name) for name in SERVICES}

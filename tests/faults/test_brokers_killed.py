@@ -84,7 +84,7 @@ def test_each_broker_dies_in_turn_and_nothing_is_lost(whole: Case, stack3: Stack
 
 
 @pytest.mark.parametrize("seconds", [12.0, pytest.param(90.0, marks=pytest.mark.chaos)])
-def test_too_few_replicas_in_sync_delay_and_nothing_else(whole: Case, stack3: Stack, seconds: float) -> None:
+def test_too_few_in_sync_replicas_only_delay_outcomes(whole: Case, stack3: Stack, seconds: float) -> None:
     """Log and plain topics ask for three replicas, and two are there: nothing is taken until the third one is back."""
     here = whole
     work = Workload(borg_rows(1_000))
@@ -112,7 +112,7 @@ def test_too_few_replicas_in_sync_delay_and_nothing_else(whole: Case, stack3: St
     until(lambda: not here.is_in_sync(), "a replica out of sync", load.step)
     short = blocks()
     over = time.monotonic() + seconds
-    until(lambda: time.monotonic() > over, "the end of the fault", load.step, patience_s=seconds + 60)
+    until(lambda: time.monotonic() > over, "the end of the fault", load.step, timeout_s=seconds + 60)
     assert blocks() <= short + 2 * here.site.genesis.partitions, "blocks were taken by two replicas"
     broker.start(deadline_s=120)
     here.await_outcomes(work, load)

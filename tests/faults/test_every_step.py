@@ -71,7 +71,7 @@ class Doomed:
             return
         assert self.running.code == -signal.SIGKILL, f"{self.running} ended with {self.running.code}"
         step = self._left.pop(0)
-        assert f"{step} {LATER.get(step, 1)}" in self.running.said
+        assert f"{step} {LATER.get(step, 1)}" in self.running.output
         self.running = self._next()
 
     def _next(self) -> Running:
@@ -92,7 +92,7 @@ class Doomed:
         self._here.finality("contracts", "apply", str(path))
 
 
-def test_whatever_dies_at_whatever_step_nothing_is_lost_or_counted_twice(case: Callable[..., Case]) -> None:
+def test_kill_at_any_step_loses_and_double_counts_nothing(case: Callable[..., Case]) -> None:
     here = case(digest_every=50)  # the state is flushed at digests
     load = here.raw_load(Workload(borg_rows(20_000)), each=2)
     line = [Doomed(here, service, names) for service, names in steps().items() if service != "copier"]
@@ -102,7 +102,7 @@ def test_whatever_dies_at_whatever_step_nothing_is_lost_or_counted_twice(case: C
             service.look()
         return all(service.is_through for service in line)
 
-    until(all_died, lambda: "; ".join(str(one.running) for one in line), load.step, patience_s=600)
+    until(all_died, lambda: "; ".join(str(one.running) for one in line), load.step, timeout_s=600)
     load.each = 500
     while load.sent < 10_000:  # half of those jobs end
         load.step()

@@ -51,9 +51,9 @@ def test_voters_of_fold_version_2_agree_after_an_accepted_loss(case):
 
     age(here.site, 8, old)
     refused = here.launch("reconciler")
-    refused.ends(4)
-    assert f"offsets 0 to {old[here.site.names.topic('input'), 0] - 1}" in refused.said
-    here.finality("site", "accept-loss").ends(0)
+    refused.assert_exits(4)
+    assert f"offsets 0 to {old[here.site.names.topic('input'), 0] - 1}" in refused.output
+    here.finality("site", "accept-loss").assert_exits(0)
     here.launch("reconciler", "--replica", "r1", "--lease-ms", "1000").wait_for_line("ready")
     end = end_offsets(here.kafka, here.site.names.topic("input"))[0]
     producer = Producer({"bootstrap.servers": here.kafka.servers})
@@ -73,5 +73,5 @@ def test_voters_of_fold_version_2_agree_after_an_accepted_loss(case):
     expired = next(iter(letters_of(here.site)))
     assert "retention deleted the record" in expired.fault["detail"]
     replay = here.finality("dead-letters", "replay", expired.place)
-    replay.ends(1)
-    assert "send the event again" in replay.said
+    replay.assert_exits(1)
+    assert "send the event again" in replay.output

@@ -64,7 +64,7 @@ def lose_beginning(here: Case) -> None:
         here.expire("log", one, offsets[one])
 
 
-def test_what_is_derived_goes_on_without_the_logs_beginning(case: Callable[..., Case], stack1: Stack) -> None:
+def test_output_topics_and_job_table_continue_after_log_head_expires(case: Callable[..., Case], stack1: Stack) -> None:
     here = case(digest_every=50)
     work = Workload(borg_rows(700))
     load = here.feed_load(work)
@@ -79,8 +79,8 @@ def test_what_is_derived_goes_on_without_the_logs_beginning(case: Callable[..., 
     for model in client.scan_iter(f"*{here.namespace}.*:jobs"):
         client.delete(model)
     refused = here.launch("projector", "--slot", "1/2")
-    refused.ends(4)
-    assert "RETENTION_OVERTOOK" in refused.said
+    refused.assert_exits(4)
+    assert "RETENTION_OVERTOOK" in refused.output
     here.await_outcomes(work, load)
     here.judge(work)
     again = here.launch("projector", "--slot", "0/2")

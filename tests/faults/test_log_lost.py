@@ -83,8 +83,8 @@ def _running(here: Case, load: Load) -> Running:
 
 
 def _ends_by_name(service: Running, names: tuple[str, ...], load: Load) -> None:
-    service.ends(4, meanwhile=lambda: None if load.is_done else load.step())
-    last = service.said.strip().splitlines()[-1]
+    service.assert_exits(4, meanwhile=lambda: None if load.is_done else load.step())
+    last = service.output.strip().splitlines()[-1]
     assert last.startswith(tuple(f"finality: {name}: " for name in names)), last
 
 
@@ -96,7 +96,9 @@ def _nothing_follows(here: Case, log: _Log) -> None:
 
 
 @pytest.mark.parametrize("kept", [None, 0, 3], ids=["deleted", "made-again-empty", "made-again-shorter"])
-def test_a_log_lost_under_a_running_reconciler_is_named(case: Callable[..., Case], kept: int | None) -> None:
+def test_log_loss_stops_a_running_reconciler_with_an_integrity_fault(
+    case: Callable[..., Case], kept: int | None
+) -> None:
     work = Workload(borg_rows(400))
     here = case()
     load = here.feed_load(work, each=2)
@@ -121,7 +123,7 @@ def test_a_log_lost_under_a_running_reconciler_is_named(case: Callable[..., Case
         )
 
 
-def test_a_log_without_its_beginning_is_named_at_the_start(case: Callable[..., Case]) -> None:
+def test_expired_log_head_without_saved_state_fails_at_startup(case: Callable[..., Case]) -> None:
     work = Workload(borg_rows(200))
     here = case(log_time="events")  # so that no hour ends meanwhile, and no state is flushed
     load = here.feed_load(work, each=2)
@@ -148,7 +150,7 @@ def _flushed(here: Case, load: Load) -> list[CommitRecord]:
     return markers()
 
 
-def test_a_log_that_lost_what_a_flush_had_seen_is_named_at_the_start(case: Callable[..., Case]) -> None:
+def test_log_truncated_before_the_last_flush_fails_at_startup(case: Callable[..., Case]) -> None:
     """Nobody read while it was made again, ending just before the block of the last flush. Whole, it may be used."""
     work = Workload(borg_rows(400))
     here = case(log_time="events", digest_every=50)
@@ -167,14 +169,14 @@ def test_a_log_that_lost_what_a_flush_had_seen_is_named_at_the_start(case: Calla
     log.put([[rows[0], *rows] for rows in saved])  # whole, each block one offset further on
     service = here.launch("reconciler")
     service.wait_for_line("recovered 2 partitions")
-    assert "2 from the state" in service.said
+    assert "2 from the state" in service.output
     here.restart_log_watcher()
     load.each = 50
     here.await_outcomes(work, load)
     here.judge(work)
 
 
-def test_a_log_that_lost_what_a_plain_topic_holds_is_named_at_the_start(case: Callable[..., Case]) -> None:
+def test_log_shorter_than_an_output_topic_fails_at_startup(case: Callable[..., Case]) -> None:
     work = Workload(borg_rows(200))
     here = case(log_time="events")
     load = here.feed_load(work, each=4)
@@ -193,7 +195,7 @@ def test_a_log_that_lost_what_a_plain_topic_holds_is_named_at_the_start(case: Ca
     assert end_offsets(here.kafka, log.name) == before
 
 
-def test_a_log_that_lost_what_nobody_had_seen_is_written_again_the_same(case: Callable[..., Case]) -> None:
+def test_lost_unflushed_log_tail_is_rewritten_identically(case: Callable[..., Case]) -> None:
     """Before the first flush, and with the whole input: the lost entries come again with the very same chain values."""
     work = Workload(borg_rows(200))
     here = case(log_time="events")

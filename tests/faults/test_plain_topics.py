@@ -24,7 +24,7 @@ def test_two_projectors_at_once_write_everything_once(case: Callable[..., Case])
     await_output_topics(here)
 
 
-def test_rejected_records_keep_their_bytes_and_their_neighbours(case: Callable[..., Case]) -> None:
+def test_dead_letters_keep_their_bytes_and_other_records_are_processed(case: Callable[..., Case]) -> None:
     here = case()
     rows = borg_rows(50)
     here.launch("reconciler", "--lease-ms", "1000")
@@ -40,4 +40,4 @@ def test_rejected_records_keep_their_bytes_and_their_neighbours(case: Callable[.
         assert all(json.loads(row.entry)["code"] for row in found)
         return sorted([row.value or b"" for row in found])
 
-    until(lambda: letters() == sorted(bad), lambda: f"dead letters are {letters()}", patience_s=90)
+    until(lambda: letters() == sorted(bad), lambda: f"dead letters are {letters()}", timeout_s=90)

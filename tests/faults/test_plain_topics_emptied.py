@@ -19,7 +19,7 @@ def take(here: Case, kind: str, before: int) -> None:
     delete_before(here.kafka, here.site.names.topic(kind), 0, before)
 
 
-def test_a_quiet_topic_keeps_a_tail_and_an_emptied_one_stops_by_name(case: Callable[..., Case]) -> None:
+def test_quiet_topic_keeps_a_tail_and_emptied_topic_stops_the_projector(case: Callable[..., Case]) -> None:
     here = case()
     work = Workload(borg_rows(900))
     load = here.feed_load(work, each=50)
@@ -43,14 +43,14 @@ def test_a_quiet_topic_keeps_a_tail_and_an_emptied_one_stops_by_name(case: Calla
     next(iter(admin.delete_topics([here.site.names.topic("progress")]).values())).result(60)
 
     stopped = here.launch("projector")
-    stopped.ends(4)
-    assert "TAIL_GONE" in stopped.said
-    assert "finality setup resume" in stopped.said
+    stopped.assert_exits(4)
+    assert "TAIL_GONE" in stopped.output
+    assert "finality setup resume" in stopped.output
     last = str(seen["outcomes"][-1].index)
-    here.finality("setup", "resume", "outcomes", "--partition", "0", "--after", last).ends(0)
+    here.finality("setup", "resume", "outcomes", "--partition", "0", "--after", last).assert_exits(0)
     again = here.finality("setup", "resume", "outcomes", "--partition", "0", "--after", last)
-    again.ends(2)
-    assert "the projector resumes automatically" in again.said
+    again.assert_exits(2)
+    assert "the projector resumes automatically" in again.output
     here.launch("projector")
     here.launch("reconciler", "--lease-ms", "1000")
     here.await_outcomes(work, load)
@@ -66,7 +66,7 @@ def test_a_quiet_topic_keeps_a_tail_and_an_emptied_one_stops_by_name(case: Calla
     until(lambda: whole("commands", len(seen["commands"]) - 1), "every mark, once")
 
 
-def test_large_dead_letters_follow_each_other(case: Callable[..., Case]) -> None:
+def test_consecutive_large_dead_letters_are_all_published(case: Callable[..., Case]) -> None:
     here = case()
     chance = random.Random(3)
     large = [b"\xff" + chance.randbytes(size) for size in (511_000, 900_000, 511_000, 1_000_000, 10)]

@@ -35,7 +35,7 @@ def told(words: LatestEntries) -> dict[str, tuple[int, int]]:
     return {job: (partition, word.index) for job, (partition, word) in words.jobs.items()}
 
 
-def test_jobs_are_told_as_the_log_has_them_with_any_model(case: Callable[..., Case], stack1: Stack) -> None:
+def test_job_queries_match_the_log_in_any_state_of_the_job_table(case: Callable[..., Case], stack1: Stack) -> None:
     here = case()
     work = Workload(borg_rows(300))
     here.launch("reconciler", "--lease-ms", "1000")
@@ -52,11 +52,11 @@ def test_jobs_are_told_as_the_log_has_them_with_any_model(case: Callable[..., Ca
     client.delete(models()[0])  # and the projector is not told
     latest_entries(here.site)  # whatever it finds now, it must not fail
     follower = here.finality("jobs", "list", "google", "--follow", "--limit", "0", "--json")
-    until(lambda: follower.said, f"a job that has ended; {follower}", load.step)
+    until(lambda: follower.output, f"a job that has ended; {follower}", load.step)
     here.await_outcomes(work, load)
 
     def followed() -> bool:
-        whole = follower.said.rpartition("\n")[0].splitlines()
+        whole = follower.output.rpartition("\n")[0].splitlines()
         rows = [json.loads(line) for line in whole if line.startswith("{")]
         assert all(int(row["ended"]) for row in rows)
         return {row["key"]: row["outcome"] for row in rows} == {
@@ -65,7 +65,7 @@ def test_jobs_are_told_as_the_log_has_them_with_any_model(case: Callable[..., Ca
 
     until(followed, lambda: f"each outcome; {follower}")
     follower.signal(signal.SIGINT)
-    follower.ends(130)
+    follower.assert_exits(130)
     here.stop()
     late = told(latest_entries(here.site))  # the projector may have ended before the log did
     assert late == said_by_the_log(here)

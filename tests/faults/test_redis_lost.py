@@ -12,7 +12,7 @@ from support.cases.workload import Workload, borg_rows
 from support.waiting import until
 
 
-def test_a_redis_that_dies_and_forgets_is_survived(case: Callable[..., Case], stack1: Stack) -> None:
+def test_certification_survives_redis_kills_and_wipes(case: Callable[..., Case], stack1: Stack) -> None:
     server = stack1.redis
     assert server is not None
     work = Workload(borg_rows(500))
@@ -55,7 +55,7 @@ def test_a_redis_that_dies_and_forgets_is_survived(case: Callable[..., Case], st
     print(f"redis: {here.watch.terms} terms, longest silence {here.watch.longest_silence_s:.1f} s")
     for voter in voters:
         voter.wait_for_line("resolved after ")
-        told = [line.partition("Redis at ")[0] for line in voter.said.splitlines() if "cannot be reached" in line]
+        told = [line.partition("Redis at ")[0] for line in voter.output.splitlines() if "cannot be reached" in line]
         assert told[0] == "", f"{voter} says it once, and its end"
         assert told[1][:15] == "resolved after ", f"{voter} says it once, and its end"
         assert len(told) == 2, f"{voter} says it once, and its end"

@@ -18,7 +18,7 @@ from support.waiting import until
 PAUSE_S = 15.0  # a group gives a silent member up after 10 s, a projector its transaction
 
 
-def test_what_sleepers_finish_late_counts_once(case: Callable[..., Case]) -> None:
+def test_suspended_services_duplicate_nothing_when_they_resume(case: Callable[..., Case]) -> None:
     here = case()
     load = here.raw_load(Workload(borg_rows(20_000)), each=2)
     here.launch("reconciler")

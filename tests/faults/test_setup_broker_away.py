@@ -14,7 +14,7 @@ from support.servers.kafka_case import fresh_name
 from support.waiting import until
 
 
-def test_a_broker_that_is_away_halves_no_copies(stack3: Stack) -> None:
+def test_setup_keeps_full_replication_while_a_broker_is_down(stack3: Stack) -> None:
     settings = KafkaSettings.of({"bootstrap.servers": stack3.primary.bootstrap})
     admin = open_admin(settings, "test")
     until(lambda: len(admin.list_topics(timeout=30).brokers) == 3, "three brokers")

@@ -75,7 +75,7 @@ def expire_input(here: Case, partitions: Iterable[int]) -> None:
         here.expire("input", partition, marker.offset)
 
 
-def test_a_new_machine_goes_on_from_kafka_alone(case: Callable[..., Case], stack1: Stack) -> None:
+def test_replica_recovers_from_kafka_alone(case: Callable[..., Case], stack1: Stack) -> None:
     """Redis wiped, nothing local, and what lay in input and log before the flush is gone."""
     here = case(digest_every=50)
     load = here.feed_load(Workload(borg_rows(LASTING)), each=4)
@@ -88,24 +88,24 @@ def test_a_new_machine_goes_on_from_kafka_alone(case: Callable[..., Case], stack
     expire_log(here, 1)
     second = here.launch("reconciler", "--lease-ms", "1000")
     second.wait_for_line("recovered 2 partitions")
-    assert "2 from the state" in second.said
+    assert "2 from the state" in second.output
     judge(here, load)
-    here.finality("jobs", "list").ends(0)
+    here.finality("jobs", "list").assert_exits(0)
     contract = here.folder / "contract.yaml"
     contract.write_text(CONTRACT)
     early = here.finality("contracts", "apply", str(contract), "--wait", "1")
-    early.ends(3)
-    assert "not all partitions processed the command within 1 s" in early.said
+    early.assert_exits(3)
+    assert "not all partitions processed the command within 1 s" in early.output
     here.launch("reconciler", "--lease-ms", "1000").wait_for_line("ready")
     applied = here.finality("contracts", "apply", str(contract))
-    applied.ends(0)
-    assert "processed by 2 of 2 partitions" in applied.said
+    applied.assert_exits(0)
+    assert "processed by 2 of 2 partitions" in applied.output
     verify = here.finality("verify")
-    verify.ends(0)
-    assert "that the log no longer holds" in verify.said
+    verify.assert_exits(0)
+    assert "that the log no longer holds" in verify.output
 
 
-def test_a_spoilt_state_is_named_and_mended_or_refused(case: Callable[..., Case]) -> None:
+def test_corrupt_state_is_rebuilt_from_input_or_rejected(case: Callable[..., Case]) -> None:
     """While the input is whole, it is folded again, and the next flush mends the state. Then there is no way on."""
     here = case(digest_every=50, partitions=4)
     load = here.feed_load(Workload(borg_rows(LASTING)), each=20)
@@ -117,32 +117,32 @@ def test_a_spoilt_state_is_named_and_mended_or_refused(case: Callable[..., Case]
         here.corrupt_state(partition, how)
     second = here.launch("reconciler", "--lease-ms", "1000")
     second.wait_for_line("recovered 4 partitions")
-    assert "1 from the state" in second.said
-    assert "from genesis because of" in second.said
+    assert "1 from the state" in second.output
+    assert "from genesis because of" in second.output
     flush(here, second, load, 1 + max(marker.position for one in range(4) if (marker := here.marker(one)) is not None))
     second.stop()
     third = here.launch("reconciler", "--lease-ms", "1000")
     third.wait_for_line("recovered 4 partitions")
-    assert "4 from the state" in third.said
+    assert "4 from the state" in third.output
     judge(here, load)
     here.corrupt_state(2, "lost")
     expire_input(here, [2])
     last = here.finality("run", "reconciler", "--site", "primary", "--replica", "r1")
-    last.ends(4)
-    assert "RETENTION_OVERTOOK" in last.said
-    assert "DIGEST_DIFFERS" in last.said
+    last.assert_exits(4)
+    assert "RETENTION_OVERTOOK" in last.output
+    assert "DIGEST_DIFFERS" in last.output
     verify = here.finality("verify", "--site", "primary")
-    verify.ends(4)
-    assert "class SNAPSHOT" in verify.said
+    verify.assert_exits(4)
+    assert "class SNAPSHOT" in verify.output
 
 
-def test_flushers_killed_or_fighting_leave_a_state_that_proves_itself(case: Callable[..., Case], stack1: Stack) -> None:
+def test_killed_or_competing_flushers_leave_a_valid_state(case: Callable[..., Case], stack1: Stack) -> None:
     """Killed before, within and after a transaction; then two at once, each with a Redis that calls it the leader."""
     here = case(digest_every=25)
     load = here.feed_load(Workload(borg_rows(LASTING)), each=2)
     for step in ("state.submit:2", "state.submitted:1", "state.submitted:3", "state.committed:2"):
         killed = here.launch("reconciler", "--lease-ms", "1000", "--flush-ms", "0", "--at", f"{step}:kill")
-        killed.ends(-signal.SIGKILL, meanwhile=load.step)
+        killed.assert_exits(-signal.SIGKILL, meanwhile=load.step)
         assert not load.is_done, f"the load was over before {step}"
     base = stack1.redis_url.rpartition("/")[0]
     words = ("reconciler", "--lease-ms", "1000", "--flush-ms", "0")
@@ -162,7 +162,7 @@ def test_flushers_killed_or_fighting_leave_a_state_that_proves_itself(case: Call
     expire_input(here, range(2))
     last = here.launch("reconciler", "--lease-ms", "1000")
     last.wait_for_line("recovered 2 partitions")
-    assert "2 from the state" in last.said
+    assert "2 from the state" in last.output
     judge(here, load)
 
 
@@ -180,7 +180,7 @@ def _clean_eagerly(here: Case, stack: Stack, pause_ms: int) -> None:
     configure(admin, ConfigResource.Type.BROKER, str(stack.brokers()[0].node), broker)
 
 
-def test_a_state_that_is_compacted_while_it_is_read_is_read_on(
+def test_recovery_continues_when_the_state_is_compacted_mid_read(
     case: Callable[..., Case], stack1: Stack, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Between the question for the end and the first record newer flushes come; the cleaner takes what they replace."""

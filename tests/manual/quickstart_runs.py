@@ -53,7 +53,7 @@ def served_run(folder: Path, *, is_rerun: bool) -> Iterator[str]:
     gate = GateCase(is_local=True)
     gate.now = time.time_ns()
     routes = [session_routes(gate.gate), alert_routes(gate.gate, gate.gate.noted.listing, gate.gate)]
-    given = {"contracts": lambda: [Applied(contract, 1)], "noted": gate.gate.noted, "sites": lambda patience_s: [SITE]}
+    given = {"contracts": lambda: [Applied(contract, 1)], "noted": gate.gate.noted, "sites": lambda timeout_s: [SITE]}
     with current_fold():
         case = ApiCase(folder, clock + events, 1, routes, msgspec.yaml.decode(text.replace("{on:", '{"on":')), **given)
     with closing(case), closing(gate.gate):
@@ -66,12 +66,12 @@ def served_run(folder: Path, *, is_rerun: bool) -> Iterator[str]:
 
 
 def _add_notes(gate: GateCase, case: ApiCase, job: str, failed_ms: int) -> None:
-    gate.gate.say(ACTIONS.kind, LOADED, msgspec.to_builtins(KnownActions({"default": {"rerun": KnownAction(0)}})))
+    gate.gate.put_note(ACTIONS.kind, LOADED, msgspec.to_builtins(KnownActions({"default": {"rerun": KnownAction(0)}})))
     for entry in (json.loads(row.entry) for row in case.entries()):
         if entry["kind"] == "command":
             done = Done(job, "rerun", 1, "done", failed_ms, request="./nightly.sh tuesday 2")
-            gate.gate.say(ORDER, entry["id"], msgspec.to_builtins(done))
+            gate.gate.put_note(ORDER, entry["id"], msgspec.to_builtins(done))
         elif entry.get("outcome") == "VIOLATED":
             alert = StoredAlert("default", "nightly", "VIOLATED")
             alert.add(Problem("VIOLATED", "default", "nightly", job, {}, {}, gate.now), failed_ms, 1)
-            gate.gate.say(ALERT, "nightly", msgspec.to_builtins(alert))
+            gate.gate.put_note(ALERT, "nightly", msgspec.to_builtins(alert))

@@ -17,7 +17,7 @@ import typer.main
 import yaml
 
 from finality.cli.main import PANELS, command_line
-from finality.core.metrics import FIGURES, MetricDefinition
+from finality.core.metrics import METRIC_DEFINITIONS, MetricDefinition
 from manual.generated.chart_values import CHART_PAGE, chart_page
 from manual.generated.markdown import escaped, page, paragraphs, table, wrapped
 from manual.generated.routes import ROUTES_PAGE, routes_page
@@ -202,7 +202,7 @@ def _literal(value: Any) -> str:
 
 def _metrics() -> str:
     rules = [rule for group in yaml.safe_load(ALERT_RULES.read_text("utf-8"))["groups"] for rule in group["rules"]]
-    rows = [_metric_row(name, FIGURES[name], rules) for name in sorted(FIGURES)]
+    rows = [_metric_row(name, METRIC_DEFINITIONS[name], rules) for name in sorted(METRIC_DEFINITIONS)]
     return page(
         "# Metrics reference",
         *map(wrapped, paragraphs(_METRICS_INTRODUCTION)),

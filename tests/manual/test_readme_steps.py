@@ -108,7 +108,7 @@ def test_a_job_shows_its_proof(shell: Shell) -> None:
     assert job["proof"]["chain"] in people.out
 
 
-def test_wrong_words_are_named(shell: Shell) -> None:
+def test_invalid_arguments_get_a_one_line_hint(shell: Shell) -> None:
     for words, says in (
         (("jobs", "list", "--outcome", "VIOLTED"), "VIOLATED"),
         (("verify", "--partition", "4"), "0 to 3"),
@@ -120,7 +120,7 @@ def test_wrong_words_are_named(shell: Shell) -> None:
         assert done.err.count("\n") == 1, done
 
 
-def test_wrong_keys_are_named(shell: Shell) -> None:
+def test_unknown_and_malformed_job_keys_exit_with_2(shell: Shell) -> None:
     absent = ask(shell, "jobs", "show", "default/google-borg/default/job/1")
     assert absent.code == 2
     assert "finality jobs list" in absent.err
@@ -134,7 +134,7 @@ def test_the_refold_agrees(shell: Shell) -> None:
     assert document_of(shell, "verify", "verify", "--partition", "2")["partitions"][0]["partition"] == 2
 
 
-def test_set_up_contracts_and_stack_are_told(shell: Shell) -> None:
+def test_setup_contracts_and_stack_commands_print_the_expected_json(shell: Shell) -> None:
     assert document_of(shell, "setup-check", "setup", "check") == {"differences": []}
     assert (
         document_of(shell, "setup-apply", "setup", "apply", "--partitions", "4", "--log-time", "events")["written"]
@@ -146,7 +146,7 @@ def test_set_up_contracts_and_stack_are_told(shell: Shell) -> None:
     assert {row["state"] for row in states["processes"]} == {"ready"}
 
 
-def test_the_rest_of_the_block_works(shell: Shell) -> None:
+def test_remaining_documented_commands_succeed(shell: Shell) -> None:
     """Last in this file: it ends with the stack's end."""
     all_jobs(shell)
     for line in LINES[_place("replay") + 1 :]:

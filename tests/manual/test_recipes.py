@@ -31,7 +31,7 @@ from finality.runtime.telemetry.simple_metrics import plain_registry
 
 loop = COMPONENTS["pulse"].build(None)
 loop.step()
-print(generate_latest(plain_registry({}, loop.figures)).decode())
+print(generate_latest(plain_registry({}, loop.metrics)).decode())
 loop.close()
 """
 

@@ -20,7 +20,7 @@ from support.servers.prometheus import Prometheus
 from support.waiting import until
 
 NAMES = ("r1", "r2", "r3", "r4", "r5")
-PATIENCE_S = 180
+TIMEOUT_S = 180
 
 
 @pytest.fixture
@@ -46,7 +46,7 @@ def prometheus(tmp_path: Path) -> Iterator[Prometheus]:
 
 def fires(prometheus: Prometheus, *wanted: tuple[str, str]) -> None:
     """Wait until all of these fire."""
-    until(lambda: set(wanted) <= prometheus.firing(), lambda: f"{wanted}; {prometheus.firing()}", patience_s=PATIENCE_S)
+    until(lambda: set(wanted) <= prometheus.firing(), lambda: f"{wanted}; {prometheus.firing()}", timeout_s=TIMEOUT_S)
 
 
 def passes(prometheus: Prometheus, *over: str) -> None:
@@ -54,11 +54,11 @@ def passes(prometheus: Prometheus, *over: str) -> None:
     until(
         lambda: not {name for name, _ in prometheus.firing()} & set(over),
         lambda: f"the end of {over}; {prometheus.firing()}",
-        patience_s=PATIENCE_S,
+        timeout_s=TIMEOUT_S,
     )
 
 
-def test_alerts_of_voters_ingest_and_learner(case: Callable[..., Case], prometheus: Prometheus) -> None:
+def test_voter_ingest_and_learner_alerts_fire_and_resolve(case: Callable[..., Case], prometheus: Prometheus) -> None:
     here = case(voters=NAMES, partitions=1)
     ports = dict(zip((*NAMES, "ingest", "projector", "learner"), choose_ports(8), strict=True))
     prometheus.watch(ports)
@@ -102,7 +102,9 @@ def test_alerts_of_voters_ingest_and_learner(case: Callable[..., Case], promethe
         passes(prometheus, "FinalityHindered")
 
 
-def test_a_copy_that_grows_old(sites: Callable[..., SiteCase], stack1: Stack, prometheus: Prometheus) -> None:
+def test_replication_lag_alert_fires_and_resolves(
+    sites: Callable[..., SiteCase], stack1: Stack, prometheus: Prometheus
+) -> None:
     here = sites(partitions=1)
     (port,) = choose_ports(1)
     load = here.feed_load(Workload(borg_rows(300)), each=1)

@@ -9,7 +9,7 @@ import subprocess
 import pytest
 import yaml
 
-from finality.core.metrics import FIGURES
+from finality.core.metrics import METRIC_DEFINITIONS
 from support.servers.prometheus import RULES, tool
 from support.tree import ROOT
 
@@ -20,18 +20,21 @@ PROBLEMS = (ROOT / "docs" / "PROBLEMS.md").read_text()
 def served() -> set[str]:
     """Names as Prometheus keeps them."""
     parts = {
-        name + end for name, row in FIGURES.items() if row.kind == "histogram" for end in ("_bucket", "_sum", "_count")
+        name + end
+        for name, row in METRIC_DEFINITIONS.items()
+        if row.kind == "histogram"
+        for end in ("_bucket", "_sum", "_count")
     }
-    return set(FIGURES) | parts | {"finality_build_info"}
+    return set(METRIC_DEFINITIONS) | parts | {"finality_build_info"}
 
 
-def test_prometheus_takes_the_rules() -> None:
+def test_rules_pass_promtool_check() -> None:
     done = subprocess.run([tool("promtool"), "check", "rules", str(RULES)], check=False, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
 
 
 @pytest.mark.parametrize("path", [RULES, DASHBOARD], ids=["rules", "dashboard"])
-def test_only_numbers_that_exist_are_asked_for(path) -> None:
+def test_queries_use_only_exported_metrics(path) -> None:
     names = set(re.findall(r"finality_\w+", path.read_text()))
     assert names
     assert names - served() == set()
@@ -43,7 +46,7 @@ def test_each_alert_has_a_line_on_the_problems_page() -> None:
     assert "## Alerts from metrics" in PROBLEMS
 
 
-def test_panels_lie_side_by_side() -> None:
+def test_panels_do_not_overlap_or_exceed_the_page_width() -> None:
     """No two cover the same place, and none is wider than the page."""
     taken = set()
     for panel in json.loads(DASHBOARD.read_text())["panels"]:

@@ -3,7 +3,7 @@
 import json
 import subprocess
 
-from finality.core.metrics import FIGURES
+from finality.core.metrics import METRIC_DEFINITIONS
 from support.servers.prometheus import RULES, tool
 
 RISING = "0x9 1x80"
@@ -40,7 +40,7 @@ def case_of(rule, metric, values, minutes):
 
 
 def test_each_rule_fires_in_time(tmp_path):
-    assert {metric for metric, *_ in CASES.values()} <= set(FIGURES)
+    assert {metric for metric, *_ in CASES.values()} <= set(METRIC_DEFINITIONS)
     tests = [case_of(rule, *case) for rule, case in CASES.items()]
     (tmp_path / "test.json").write_text(json.dumps({"rule_files": [str(RULES)], "tests": tests}))
     done = subprocess.run([tool("promtool"), "test", "rules", tmp_path / "test.json"], capture_output=True, check=False)

@@ -46,7 +46,7 @@ def spans(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[Any]]:
         server.shutdown()
 
 
-def test_a_trace_goes_on_to_the_certified_entry(stack1: Stack, spans: list[Any]) -> None:
+def test_trace_context_propagates_to_the_certified_entry(stack1: Stack, spans: list[Any]) -> None:
     with running_finality(stack1.primary.bootstrap, stack1.redis_url) as site:
         kafka = KafkaSettings.of({"bootstrap.servers": site.servers.kafka})
         raw = KafkaAppender(kafka, Names.of(site.namespace).raw(SOURCE))

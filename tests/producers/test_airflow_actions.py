@@ -45,19 +45,19 @@ def is_listening(url: str) -> bool:
 def start_airflow(airflow: AirflowHome, password: Path) -> None:
     airflow.serve()
     login = airflow.folder / "simple_auth_manager_passwords.json.generated"
-    until(lambda: login.exists() and "finality" in login.read_text(), "Airflow's password", patience_s=TIMEOUT_S)
+    until(lambda: login.exists() and "finality" in login.read_text(), "Airflow's password", timeout_s=TIMEOUT_S)
     password.write_text(json.loads(login.read_text())["finality"])
-    until(lambda: airflow.dags() == set(ACTIONS), "the DAGs", patience_s=TIMEOUT_S)
-    until(lambda: is_listening(airflow.url), "the API, without which tasks cannot start", patience_s=TIMEOUT_S)
+    until(lambda: airflow.dags() == set(ACTIONS), "the DAGs", timeout_s=TIMEOUT_S)
+    until(lambda: is_listening(airflow.url), "the API, without which tasks cannot start", timeout_s=TIMEOUT_S)
 
 
 def job_of(site: ActingSite, contract: str) -> str:
     """The key of a contract's only job."""
-    (job,) = until(lambda: site.served.get(f"jobs?contract={contract}")["jobs"], contract, patience_s=TIMEOUT_S)
+    (job,) = until(lambda: site.served.get(f"jobs?contract={contract}")["jobs"], contract, timeout_s=TIMEOUT_S)
     return job["key"]
 
 
-def test_runs_are_cleared_triggered_and_made_up(serve, stack1: Stack, tmp_path: Path) -> None:
+def test_runs_are_cleared_triggered_and_backfilled(serve, stack1: Stack, tmp_path: Path) -> None:
     (port,) = choose_ports(1)
     url = f"http://127.0.0.1:{port}"
     home = tmp_path / "airflow"
@@ -76,7 +76,7 @@ def test_runs_are_cleared_triggered_and_made_up(serve, stack1: Stack, tmp_path: 
             selector = {"source": "openlineage", "kind": "run", "job": f"airflow.{name}"}
             site.contract(name, selector, name, **(expected if name == "report" else {}))
         for trigger in [airflow.run("dags", "trigger", name) for name in ("nightly", "stubborn", "hopeless")]:
-            airflow.ends(trigger, 0)
+            airflow.assert_exits(trigger, 0)
 
         for name, outcome, attempts, requests, states in (
             ("nightly", "SATISFIED", 2, 1, ["success"]),
@@ -85,13 +85,15 @@ def test_runs_are_cleared_triggered_and_made_up(serve, stack1: Stack, tmp_path: 
             ("report", "SATISFIED", 1, 1, ["success"]),
         ):
             job = job_of(site, name)
-            site.ends(job, outcome, attempts, TIMEOUT_S)
+            site.wait_for_outcome(job, outcome, attempts, TIMEOUT_S)
             assert [row["state"] for row in site.requests(job)] == ["done"] * requests
             assert [state for (state,) in airflow.rows("select state from dag_run where dag_id = ?", name)] == states
 
         dag_run = job_of(site, "nightly").replace("/run/", "/task/")
-        site.ends(quote(f"{dag_run}%2Fload"), "SATISFIED", 2)
-        site.ends(quote(f"{dag_run}%2Ffinish"), "SATISFIED", 1)  # It was upstream_failed, so this is its first try.
+        site.wait_for_outcome(quote(f"{dag_run}%2Fload"), "SATISFIED", 2)
+        site.wait_for_outcome(
+            quote(f"{dag_run}%2Ffinish"), "SATISFIED", 1
+        )  # It was upstream_failed, so this is its first try.
 
         ((date,),) = airflow.rows("select logical_date from dag_run where dag_id = 'report'")
         assert datetime.fromisoformat(date).replace(tzinfo=UTC) == slot

@@ -48,9 +48,9 @@ class Airflow(AirflowHome):
         def fails() -> str:
             return f"a sensor that waits, in {', '.join(map(str, self.running))}"
 
-        until(lambda: len(self._ended()) == 2, fails, patience_s=TIMEOUT_S)
+        until(lambda: len(self._ended()) == 2, fails, timeout_s=TIMEOUT_S)
         asked = len(self.api.asked)
-        until(lambda: len(self.api.asked) > asked + 2, fails, patience_s=TIMEOUT_S)
+        until(lambda: len(self.api.asked) > asked + 2, fails, timeout_s=TIMEOUT_S)
 
     def tell(self) -> None:
         """The API is away for a moment; the one that comes back knows what the tasks told."""
@@ -109,27 +109,27 @@ def held(airflow: Airflow) -> None:
     assert TOKEN not in airflow.output()
 
 
-def test_a_dag_goes_on_with_what_meets_its_contract(airflow: Airflow) -> None:
+def test_sensor_passes_only_tasks_that_met_their_contract(airflow: Airflow) -> None:
     running = airflow.run("dags", "test", "checked")
     airflow.waits()
     airflow.tell()
-    airflow.ends(running, 1)
+    airflow.assert_exits(running, 1)
     held(airflow)
 
 
 @pytest.mark.chaos
 def test_the_sensor_waits_in_a_triggerer_that_may_be_killed(airflow: Airflow) -> None:
     triggerer = airflow.serve()
-    until(lambda: len(airflow.dags()) == 2, "the DAGs", patience_s=TIMEOUT_S)
-    airflow.ends(airflow.run("dags", "trigger", "checked"), 0)
+    until(lambda: len(airflow.dags()) == 2, "the DAGs", timeout_s=TIMEOUT_S)
+    airflow.assert_exits(airflow.run("dags", "trigger", "checked"), 0)
     airflow.waits()
-    until(lambda: set(airflow.states().values()) >= {"deferred"}, "a task without a worker", patience_s=TIMEOUT_S)
+    until(lambda: set(airflow.states().values()) >= {"deferred"}, "a task without a worker", timeout_s=TIMEOUT_S)
     triggerer.kill()
     airflow.tell()
     airflow.run("triggerer", "--skip-serve-logs")
     until(
         lambda: set(airflow.states().values()) == {"success", "failed"},
         lambda: f"the end of {airflow.states()}",
-        patience_s=TIMEOUT_S,
+        timeout_s=TIMEOUT_S,
     )
     held(airflow)

@@ -9,7 +9,7 @@ from finality.lab.stack import Stack
 from finality.testing import running_finality
 
 
-def test_a_record_that_is_too_long_keeps_no_other_back(stack1: Stack) -> None:
+def test_oversized_record_is_skipped_and_the_others_are_sent(stack1: Stack) -> None:
     keys = [f"acme/canonical/long/run/{number}" for number in range(3)]
     rows: list[dict[str, object]] = [{"job": key, "phase": "SUCCEEDED"} for key in keys]
     rows[1]["labels"] = {"text": "x" * 9_000_000}

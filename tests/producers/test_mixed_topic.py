@@ -13,7 +13,7 @@ from support.records.truth_tables import SETS, await_truth, truth_of
 from support.waiting import until
 
 
-def test_records_of_six_sources_shuffled_and_doubled_in_one_topic_reach_every_truth(case: Case) -> None:
+def test_shuffled_duplicated_records_of_six_sources_give_known_outcomes(case: Case) -> None:
     sets = [recorded for recorded in SETS if recorded.source != "google-borg"]
     readings = [row for one in sets for file in one.files for row in source_by_name(one.source).read(file)] * 2
     random.Random(11).shuffle(readings)
@@ -34,4 +34,4 @@ def test_records_of_six_sources_shuffled_and_doubled_in_one_topic_reach_every_tr
     assert all(not report.error for report in appender.poll())
     for recorded in sets:
         await_truth(case, recorded.source, truth_of(recorded))
-    case.finality("verify").ends(0)
+    case.finality("verify").assert_exits(0)

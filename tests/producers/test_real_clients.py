@@ -27,7 +27,7 @@ from support.servers.environments import clean_variables, programs_of
 from support.waiting import until
 
 HERE = Path(__file__).parent
-PATIENCE_S = 600.0
+TIMEOUT_S = 600.0
 AIRFLOW = 'export AIRFLOW_HOME="$PWD"; airflow db migrate && exec airflow dags test night'
 ENDINGS = {  # in the words of dbt and of Airflow
     "error": "FAILED",
@@ -73,7 +73,7 @@ class Producers:
     def ended(self, namespace: str, code: int) -> Path:
         """Wait for the end of a program; its folder."""
         running = self._running[namespace]
-        until(lambda: running.code is not None, lambda: f"the end of {running}", patience_s=PATIENCE_S)
+        until(lambda: running.code is not None, lambda: f"the end of {running}", timeout_s=TIMEOUT_S)
         assert running.code == code, running
         return self._folder / namespace
 
@@ -97,7 +97,7 @@ class Producers:
             said = {job.split("/", 3)[3]: ending_of(pair) for job, pair in self._case.watch.latest_outcomes.items()}
             return {job: ending for job, ending in said.items() if job.split("/")[1].partition("%2F")[0] in runs}
 
-        until(lambda: found() == truth, lambda: f"{truth}, found {found()}", patience_s=PATIENCE_S)
+        until(lambda: found() == truth, lambda: f"{truth}, found {found()}", timeout_s=TIMEOUT_S)
 
     def close(self) -> None:
         """End what still runs."""
@@ -137,14 +137,14 @@ def run_ids(events: list[dict[str, Any]]) -> dict[str, str]:
     return found
 
 
-def test_runs_of_the_python_client_end_as_its_program_says(producers: Producers) -> None:
+def test_python_client_runs_get_the_expected_phases(producers: Producers) -> None:
     producers.ended("nightly", 0)
     runs = run_ids(producers.sent("nightly"))
     truth = {"done": "SUCCEEDED", "failed": "FAILED", "aborted": "CANCELLED", "running": "OPEN", "late": "SUCCEEDED"}
     producers.await_truth("nightly", {f"run/{runs[name]}": ending for name, ending in truth.items()})
 
 
-def test_a_dbt_run_that_succeeds_ends_as_dbt_wrote_down(producers: Producers) -> None:
+def test_successful_dbt_run_matches_the_dbt_results(producers: Producers) -> None:
     results = dbt_results(producers.ended("good-shop", 0))
     assert set(results.values()) == {"SUCCEEDED"}
     truth = {"dbt-run-shop": "SUCCEEDED"} | {
@@ -154,7 +154,7 @@ def test_a_dbt_run_that_succeeds_ends_as_dbt_wrote_down(producers: Producers) ->
     producers.await_truth("good-shop", {f"run/{runs[name]}": ending for name, ending in truth.items()})
 
 
-def test_a_dbt_build_that_fails_tells_failed_from_skipped_nodes(producers: Producers) -> None:
+def test_failed_dbt_build_distinguishes_failed_from_skipped_nodes(producers: Producers) -> None:
     results = dbt_results(producers.ended("bad-shop", 1))
     assert results["model.shop.refunds"] == "FAILED"
     assert results["model.shop.balance"] == "SKIPPED"
@@ -165,7 +165,7 @@ def test_a_dbt_build_that_fails_tells_failed_from_skipped_nodes(producers: Produ
     producers.await_truth("bad-shop", {f"run/{runs[name]}": ending for name, ending in truth.items()})
 
 
-def test_tasks_of_an_airflow_end_as_its_database_says(producers: Producers) -> None:
+def test_airflow_task_phases_match_the_airflow_database(producers: Producers) -> None:
     folder = producers.ended("airflow", 1)
     with closing(sqlite3.connect(folder / "airflow.db")) as database:
         rows = database.execute("select task_id, map_index, state from task_instance").fetchall()

@@ -13,10 +13,10 @@ def replay(case: Case, source: str, *files: Path) -> None:
     """Send files as the product's own command does."""
     sent = case.finality("replay", "--source", source, *map(str, files))
     until(lambda: sent.code is not None, lambda: f"the end of {sent}", case.watch.read, TIMEOUT_S)
-    assert sent.code == 0, sent.said
+    assert sent.code == 0, sent.output
 
 
-def test_every_job_of_every_recorded_set_ends_as_its_table_says(case: Case) -> None:
+def test_every_recorded_job_matches_its_truth_table(case: Case) -> None:
     for recorded in SETS:
         replay(case, recorded.source, *recorded.files)
     for recorded in SETS:

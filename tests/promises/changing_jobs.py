@@ -32,7 +32,7 @@ def channel(teams, name="#data"):
 
 
 def series_by_name(teams, query="", tenant="acme"):
-    return {row["name"]: row for row in teams.ask(tenant, f"series?{query}")["series"]}
+    return {row["name"]: row for row in teams.request(tenant, f"series?{query}")["series"]}
 
 
 def assert_failure_notifies(teams, series, where="#data", **fields):
@@ -113,7 +113,7 @@ def rename(teams):
     assert [field for field in fields if left[field]] == ["owner", "notify"]
     assert left["retired"]["renamed_to"] == new
     assert moved["repeating_pause"]["every"] == "Sun 03:01"
-    assert [row["series"] for row in teams.ask("acme", "silences")] == [new]
+    assert [row["series"] for row in teams.request("acme", "silences")] == [new]
     assert f"renamed to {new}" in audit_trail(teams)
     assert teams.command("series", "rename", old, new)["contracts"] == [], "repeating it is harmless"
     wait_for_next_slot(teams)
@@ -212,10 +212,12 @@ def contract_in_a_rollout(teams):
 def no_one_to_notify(teams):
     # The receiver `analytics` selects only its own contracts, so this route leaves only the team's channel.
     teams.apply("acme", "load", expect={"cron": "0 3 1 7 *"}, alerts={"routes": [{"receivers": ["analytics"]}]})
-    assert [row["notifies_no_one"] for row in teams.ask("acme", "series")["awaited"]] == [True]
+    assert [row["notifies_no_one"] for row in teams.request("acme", "series")["awaited"]] == [True]
     job = run(teams, "load", "FAILED")
     run(teams, "other")
-    assert [row["state"] for row in teams.ask("acme", f"jobs/{job}/notifications")["notifications"]] == ["no_receiver"]
+    assert [row["state"] for row in teams.request("acme", f"jobs/{job}/notifications")["notifications"]] == [
+        "no_receiver"
+    ]
     assert {name: row["notifies_no_one"] for name, row in series_by_name(teams).items()} == {
         "load": True,
         "other": False,
@@ -232,7 +234,7 @@ def no_one_to_notify(teams):
     teams.command("contracts", "set", "load", "--notify", "#all")
     assert not teams.command("series", "set", "load", "--notify", "")["notifies_no_one"]
     teams.site.wait(5)
-    found = teams.ask("acme", "series/audience", {"tenant": "acme", "contract": "load", "notify": []})
+    found = teams.request("acme", "series/audience", {"tenant": "acme", "contract": "load", "notify": []})
     assert ("'load'" in found["warning"], found["is_caused_by_change"]) == (True, True)
     teams.command("contracts", "set", "load", "--notify", "")  # A script is only warned.
     assert "'loader'" in teams.command("series", "rename", "load", "loader")["audience"]["warning"]
@@ -254,23 +256,23 @@ def delete(teams):
     assert code == 0
     assert "The certified log and reports keep its runs" in text
     teams.site.wait(600)
-    assert (teams.command("contracts", "list")["contracts"], teams.ask("acme", "job-alerts")) == ([], [])
+    assert (teams.command("contracts", "list")["contracts"], teams.request("acme", "job-alerts")) == ([], [])
     assert (
         list(series_by_name(teams)),
         list(series_by_name(teams, "retired=true")),
-        teams.ask("beta", "series/shared"),
+        teams.request("beta", "series/shared"),
     ) == (
         ["real"],
         [],
         [],
     )
     for query in ("", "?tenant=acme", "?order=time", "?text=canonical"):
-        assert [job["key"] for job in teams.ask("acme", f"jobs{query}")["jobs"]] == [kept], query
+        assert [job["key"] for job in teams.request("acme", f"jobs{query}")["jobs"]] == [kept], query
     for path in ("jobs?text=only+a+test", "jobs?series=trial", "jobs?unmet=true", "summary", "causes"):
-        assert "trial" not in json.dumps(teams.ask("acme", path)), path
+        assert "trial" not in json.dumps(teams.request("acme", path)), path
     assert b"trial" not in teams.site.request("GET", "/api/v1/jobs.csv", teams.tokens["acme"], b"")[1]
     for selection in ({}, {"pattern": "*/run/*"}):
-        found = teams.ask("acme", "operations/jobs/list", {"selection": selection})
+        found = teams.request("acme", "operations/jobs/list", {"selection": selection})
         assert [job["key"] for job in found["jobs"]] == [kept]
         assert found["total"] == 1
     assert {job["key"] for job in teams.command("jobs", "list")["jobs"]} == {kept, namesake}
@@ -279,9 +281,9 @@ def delete(teams):
     )
     assert "no series 'trial'" in rejection_message(teams, "show", "trial", "--tenant", "acme")
     assert list(series_by_name(teams, tenant="beta")) == ["trial"]
-    assert [row["missed"] > 0 for row in teams.ask("acme", "report")["contracts"] if row["contract"] == "trial"] == [
-        True
-    ]
+    assert [
+        row["missed"] > 0 for row in teams.request("acme", "report")["contracts"] if row["contract"] == "trial"
+    ] == [True]
     assert "deleted" in audit_trail(teams)
 
     run(teams, "trial")
@@ -293,7 +295,7 @@ def delete(teams):
     teams.command("series", "set", "trial", "--tenant", "acme", "--notify", "#data")
     assert_failure_notifies(teams, "trial")
 
-    teams.ask("acme", "series/delete", {"tenant": "acme", "name": "trial"})
+    teams.request("acme", "series/delete", {"tenant": "acme", "name": "trial"})
     teams.apply("acme", "trial", expect=EVERY_5_MINUTES)
     teams.site.wait(600)
     assert series_by_name(teams)["trial"]["status"] == "late", "a new contract is not left without effect"
@@ -316,7 +318,7 @@ def maintenance(teams):
     for every in (window, ("--every", "10:01", "--for", "3m")):
         assert teams.site.command("alerts", "silence", "--series", "sync", *every, "--reason", every[1])[0] == 0
     teams.site.wait(5)
-    silences = {row["reason"]: row for row in teams.ask("acme", "silences")}
+    silences = {row["reason"]: row for row in teams.request("acme", "silences")}
     command = f"finality series pause sync --every '{window[1]}' --for 10m --zone Asia/Tokyo"
     assert silences[window[1]]["advice"].endswith(command)
     assert silences["10:01"]["advice"] == ""
@@ -334,7 +336,7 @@ def maintenance(teams):
     run(teams, "sync")
     teams.site.wait(150)
     assert (channel(teams), teams.sent("acme"), series_by_name(teams)["sync"]["paused"]) == ([], [], None)
-    (row,) = teams.ask("acme", "report")["contracts"]
+    (row,) = teams.request("acme", "report")["contracts"]
     assert row["met"] == 2
     assert row["missed"] == 0
     assert [one["reason"] for one in row["pauses"]] == ["backup of the CRM"]
@@ -363,10 +365,10 @@ def replaced_host(teams):
     assert (member["labels"], "member.host=db1" in audit_trail(teams)) == ({"host": "db1"}, True)
     run_on("db4", "db2")
     run_on("db4", "db2")
-    detail = teams.ask("acme", "series/detail?tenant=acme&name=backup")
+    detail = teams.request("acme", "series/detail?tenant=acme&name=backup")
     assert detail["series"]["status"] == "ok"
     assert detail["series"]["retired"] is None
-    assert teams.ask("acme", "job-alerts") == []
+    assert teams.request("acme", "job-alerts") == []
     assert sorted(row["labels"]["host"] for row in detail["members"]) == ["db2", "db4"]
     assert [message.colour for message in channel(teams)] == ["grey"]
     run_on("db4")

@@ -38,7 +38,7 @@ class Teams:
         assert code == 0, output
         return json.loads(output)
 
-    def ask(self, tenant, path, body=None, method="POST"):
+    def request(self, tenant, path, body=None, method="POST"):
         """Call the API with a tenant's token, and return the JSON response. Without a body, the method is GET."""
         content = json.dumps(body).encode() if body else b""
         status, response = self.site.request(method if body else "GET", f"/api/v1/{path}", self.tokens[tenant], content)
@@ -51,7 +51,7 @@ class Teams:
             "metadata": {"name": name, "tenant": tenant},
             "spec": {"selector": {"series": name}, "settle": "none", **spec},
         }
-        response = self.ask(tenant, "contracts", {"text": json.dumps(document)}, "PUT")
+        response = self.request(tenant, "contracts", {"text": json.dumps(document)}, "PUT")
         self.site.wait(10)
         return json.dumps(response)
 
@@ -61,12 +61,12 @@ class Teams:
         now = self.site.wall_ns()
         self.site.wait(2)
         times = {"start": str(now + 10**9), "end": str(now + 2 * 10**9)}
-        self.ask(tenant, "events/canonical", {"job": job, "series": series, "phase": phase, **times, **fields})
+        self.request(tenant, "events/canonical", {"job": job, "series": series, "phase": phase, **times, **fields})
         self.site.wait(40)
         return job
 
     def outcome(self, job):
-        return self.ask(job.partition("/")[0], f"jobs/{job}/contract-state")["outcome"]
+        return self.request(job.partition("/")[0], f"jobs/{job}/contract-state")["outcome"]
 
 
 def sharing(teams):
@@ -77,14 +77,14 @@ def sharing(teams):
     teams.run("beta", "load", "namesake")
     jobs = [teams.run("beta", "report", 1)]
     assert teams.outcome(jobs[0]) == "UNPROVEN"
-    assert teams.ask("beta", "series/shared") == []
+    assert teams.request("beta", "series/shared") == []
     teams.command("series", "share", "load", "--tenant", "acme", "--with", "beta")
     teams.site.wait(40)
     assert teams.outcome(jobs[0]) == "SATISFIED"
     assert "does not share" not in teams.apply("beta", "report", after=after, alerts={"atRisk": True}, deadline="1h")
     teams.run("acme", "load", "secret-2", "FAILED", message="secret error", labels={"secret": "label"})
     jobs += [teams.run("beta", "report", 2), teams.run("beta", "report", 3, "RUNNING", end="")]
-    assert teams.ask("beta", "series/shared") == [{"tenant": "acme", "name": "load", "status": "failing"}]
+    assert teams.request("beta", "series/shared") == [{"tenant": "acme", "name": "load", "status": "failing"}]
     paths = ["jobs", "series", "job-alerts", "at-risk", "causes", "report"]
     paths += [
         f"series/dependencies?tenant={tenant}&name={name}" for tenant in teams.tokens for name in ("report", "load")
@@ -92,13 +92,13 @@ def sharing(teams):
     paths += [
         f"jobs/{job}/{page}" for job in jobs for page in ("contract-state", "history", "explanation", "notifications")
     ]
-    seen = json.dumps([teams.sent("beta"), *(teams.ask("beta", path) for path in paths)])
+    seen = json.dumps([teams.sent("beta"), *(teams.request("beta", path) for path in paths)])
     assert "not SATISFIED before this run" in json.dumps(teams.sent("beta"))
     assert [word for word in ("secret", "acme/canonical") if word in seen] == []
     assert [word for word in ("secret error", "report", "beta") if word in json.dumps(teams.sent("acme"))] == [
         "secret error"
     ]
-    teams.ask("acme", "series/unshare", {"tenant": "acme", "name": "load", "tenants": ["beta"]})
+    teams.request("acme", "series/unshare", {"tenant": "acme", "name": "load", "tenants": ["beta"]})
     jobs.append(teams.run("beta", "report", 4))
     assert list(map(teams.outcome, jobs)) == ["SATISFIED", "VIOLATED", "", "UNPROVEN"]
 
@@ -110,19 +110,22 @@ def reruns(teams):
     jobs = {name: teams.run("acme", name, name, "FAILED") for name in ("paused", "retired", "excused", "untouched")}
     teams.command("series", "pause", "paused", "--for", "1h")
     teams.command("series", "retire", "retired", "--reason", "replaced")
-    teams.ask("acme", "excuses", {"job": jobs["excused"], "reason": "expected"})
+    teams.request("acme", "excuses", {"job": jobs["excused"], "reason": "expected"})
     teams.site.end_fault(stop)
     teams.site.wait(120)
     assert [name for name, job in jobs.items() if job in json.dumps(teams.sent("rerun"))] == ["untouched"]
     for name in ("paused", "retired", "excused"):
-        assert f"{name} the" in teams.ask("acme", f"jobs/{jobs[name]}/orders")[0]["answer"]
+        assert f"{name} the" in teams.request("acme", f"jobs/{jobs[name]}/orders")[0]["answer"]
     teams.command("series", "set", "untouched", "--owner", "payments")
     arguments = ("--series-owner", "payments", "--label", "tier=gold", "--for", "1h", "--reason", "r")
     assert teams.site.command("alerts", "silence", *arguments)[0] == 0
-    teams.ask("acme", "silences", {"tenant": "acme", "series_owner": "payments", "minutes": 5, "reason": "r"})
+    teams.request("acme", "silences", {"tenant": "acme", "series_owner": "payments", "minutes": 5, "reason": "r"})
     teams.site.wait(10)
-    assert sorted(len(row["labels"]) for row in teams.ask("acme", "silences") if row["series_owner"]) == [0, 1]
-    assert [len(teams.ask("acme", f"silences?tenant=acme&series={name}")) for name in ("paused", "untouched")] == [0, 1]
+    assert sorted(len(row["labels"]) for row in teams.request("acme", "silences") if row["series_owner"]) == [0, 1]
+    assert [len(teams.request("acme", f"silences?tenant=acme&series={name}")) for name in ("paused", "untouched")] == [
+        0,
+        1,
+    ]
     assert teams.command("jobs", "show", jobs["excused"])["excuse"]["reason"] == "expected"
     assert "expected" in teams.site.command("jobs", "show", jobs["excused"])[1]
     assert "did you mean 'untouched'" in teams.apply("acme", "later", after=[{"series": "untuoched"}])
@@ -144,11 +147,11 @@ def failover(teams):
     teams.site.wait(720)
     sent = [(row["data"].get("why"), row["data"].get("owner")) for row in teams.sent("acme")]
     assert sent == [(None, None), ("closed", None), (None, "payments")], teams.sent("acme")
-    (series,) = teams.ask("acme", "series")["series"]
+    (series,) = teams.request("acme", "series")["series"]
     assert series["status"] == "late"
     assert series["paused"] is None
     assert series["runs"][-1]["time"] >= until
-    assert teams.ask("acme", "series?owner=payments&label=tier%3Dgold")["series"] == [series]
+    assert teams.request("acme", "series?owner=payments&label=tier%3Dgold")["series"] == [series]
 
 
 def finish_time(teams):
@@ -164,7 +167,7 @@ def finish_time(teams):
     teams.site.end_fault(stop)
     teams.site.wait(60)
     assert (teams.outcome(job), teams.sent("acme"), teams.sent("rerun")) == ("SATISFIED", [], [])
-    assert teams.ask("acme", f"jobs/{job}/orders") == []
+    assert teams.request("acme", f"jobs/{job}/orders") == []
 
 
 if __name__ == "__main__":

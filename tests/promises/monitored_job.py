@@ -81,7 +81,7 @@ def a_new_job_is_monitored(teams):
 def a_job_with_history_is_monitored(teams):
     teams.run("acme", "load", 1)
     teams.run("acme", "load", 2, "FAILED", message="disk full")
-    found = teams.ask("acme", "monitors/propose", {"tenant": "", "name": "load"})
+    found = teams.request("acme", "monitors/propose", {"tenant": "", "name": "load"})
     assert found["history"] == "In the last 30 days, it would have reported 1 of 2 runs."
     assert [miss["what"] for miss in found["misses"]] == ["failed: disk full"]
     assert found["notify"] == ["#data"]
@@ -163,7 +163,7 @@ def an_update_keeps_what_was_written_by_hand(teams):
     assert changed["notify"] == []
 
     body = {"tenant": "acme", "name": "invoices", "update": True, "deadline": "4h"}
-    seen = teams.ask("acme", "monitors/propose", body)["version"]
+    seen = teams.request("acme", "monitors/propose", body)["version"]
     update(teams, "invoices", "--run-time", "1h")
     content = json.dumps(body | {"version": seen}).encode()
     status, answer = teams.site.request("POST", "/api/v1/monitors/apply", teams.tokens["acme"], content)
@@ -181,7 +181,7 @@ def run_in_next_slot(teams, name, **phases):
         teams.site.wait(15)
         event = {"job": f"acme/canonical/prod/run/{name}-{start}", "series": name, "phase": phase}
         event |= {"start": str(start), "end": str(start + 5 * 10**9), "labels": {"host": host}}
-        teams.ask("acme", "events/canonical", event)
+        teams.request("acme", "events/canonical", event)
     teams.site.wait(200)
 
 
@@ -201,14 +201,14 @@ def one_of_three_hosts_fails_and_then_stops(teams):
     for _ in range(2):
         run_in_next_slot(teams, "pg-dump", db1="SUCCEEDED", db3="SUCCEEDED")
         assert [colour for colour, _ in messages_about(teams, "pg-dump")] == ["red"]
-    jobs = teams.ask("acme", "jobs?series=pg-dump")["jobs"]
+    jobs = teams.request("acme", "jobs?series=pg-dump")["jobs"]
     assert [job["labels"]["host"] for job in jobs if job["state"] == "missed"] == ["db2", "db2"]
     run_in_next_slot(teams, "pg-dump", **healthy)
     assert [colour for colour, _ in messages_about(teams, "pg-dump")] == ["green"]
     teams.command("series", "retire", "pg-dump", "--label", "host=db3", "--reason", "replaced")
     for _ in range(3):
         run_in_next_slot(teams, "pg-dump", db1="SUCCEEDED", db2="SUCCEEDED")
-    preview = teams.ask("acme", "monitors/propose", {"tenant": "acme", "name": "pg-dump", "update": True})
+    preview = teams.request("acme", "monitors/propose", {"tenant": "acme", "name": "pg-dump", "update": True})
     assert preview["history"].endswith(", and 2 missing runs."), preview["history"]
     assert {miss["what"].partition(":")[0] for miss in preview["misses"]} == {"host=db2"}, preview["misses"]
     teams.command("contracts", "remove", "pg-dump", "--tenant", "acme")
@@ -219,13 +219,13 @@ def a_job_gains_a_host(teams):
     monitor(teams, "sync", "--cron", "*/5 * * * *", "--notify", "#data", "--yes")
     scope = {"tenant": "acme", "contract": "sync", "series": "sync"}
     for _ in range(3):
-        assert teams.ask("acme", "monitors/terms", scope)["offered_split"] is None
+        assert teams.request("acme", "monitors/terms", scope)["offered_split"] is None
         run_in_next_slot(teams, "sync", web1="SUCCEEDED", web2="SUCCEEDED")
-    assert teams.ask("acme", "monitors/terms", scope)["offered_split"]["label"] == "host"
+    assert teams.request("acme", "monitors/terms", scope)["offered_split"]["label"] == "host"
     assert update(teams, "sync")["changes"] == [], "an update splits only on request"
     changes = update(teams, "sync", "--split-by", "host")["changes"]
     assert changes == ["expect.per: none → series", "splitBy[0]: none → host"]
-    assert teams.ask("acme", "monitors/terms", scope)["offered_split"] is None
+    assert teams.request("acme", "monitors/terms", scope)["offered_split"] is None
     assert messages_about(teams, "sync") == []
     run_in_next_slot(teams, "sync", web1="SUCCEEDED")
     assert [("missed" in text, "web2" in text) for _, text in messages_about(teams, "sync")] == [(True, True)]
@@ -233,14 +233,14 @@ def a_job_gains_a_host(teams):
 
 def removing_the_last_destination_warns_first(teams):
     body = {"tenant": "acme", "name": "sync", "update": True, "notify": []}
-    assert teams.ask("acme", "monitors/propose", body)["warnings"] == []
+    assert teams.request("acme", "monitors/propose", body)["warnings"] == []
     teams.site.setup.receivers = [system_receiver()]
     teams.site.reload([])
-    warnings = teams.ask("acme", "monitors/propose", body)["warnings"]
+    warnings = teams.request("acme", "monitors/propose", body)["warnings"]
     assert warnings == ["Alerts would notify no one, because no destination is chosen."]
     teams.command("contracts", "set", "sync", "--notify", "#all")
     teams.site.wait(10)
-    found = teams.ask("acme", "monitors/propose", body)
+    found = teams.request("acme", "monitors/propose", body)
     assert found["warnings"] == []
     assert found["audience"] == "Alerts go to #all."
 

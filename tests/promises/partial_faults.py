@@ -28,7 +28,7 @@ def damaged_index(folder):
     teams.run("acme", "emptied", 3, "FAILED")
     teams.site.wait(20)
     assert [row["data"]["series"] for row in teams.sent("acme")] == ["before", "truncated", "emptied"]
-    assert len(teams.ask("acme", "jobs")["jobs"]) == 3
+    assert len(teams.request("acme", "jobs")["jobs"]) == 3
     teams.site.wait(150)
     (alert,) = teams.sent("operations")
     assert "the job index was damaged" in str(alert)
@@ -42,7 +42,7 @@ def slow_clock(folder):
     def script(name, ident, lag_s, phase="RUNNING"):
         start = teams.site.wall_ns() - lag_s * 10**9
         report = {"name": name, "id": f"{ident:016}", "phase": phase, "start": start, "host": name}
-        teams.ask("acme", "script-runs", [report | ({} if phase == "RUNNING" else {"end": start + 10**9})])
+        teams.request("acme", "script-runs", [report | ({} if phase == "RUNNING" else {"end": start + 10**9})])
         return f"acme/script/default/run/{name}@{ident:016}"
 
     script("wrapped", 1, 7_200, "SUCCEEDED")
@@ -51,14 +51,14 @@ def slow_clock(folder):
     jobs = {"wrapped": script("wrapped", 3, 7_200), "spooled": script("spooled", 4, 7_200)}
     jobs["pushed"] = "acme/canonical/prod/run/pushed"
     start = str(teams.site.wall_ns() - 7_200 * 10**9)
-    teams.ask(
+    teams.request(
         "acme", "events/canonical", {"job": jobs["pushed"], "series": "pushed", "phase": "RUNNING", "start": start}
     )
     teams.site.wait(150)
     for series, job in jobs.items():
-        state = teams.ask("acme", f"jobs/{job}/contract-state")
+        state = teams.request("acme", f"jobs/{job}/contract-state")
         (message,) = [row for row in teams.sent("acme") if row["data"]["series"] == series]
-        shown = teams.ask("acme", "operations/jobs/show", {"key": job})
+        shown = teams.request("acme", "operations/jobs/show", {"key": job})
         hints = ["clock is probably behind" in str(view) for view in (state["advice"], message, shown)]
         assert state["outcome"] == "EXPIRED", series
         assert hints == [series != "spooled"] * 3, series

@@ -16,7 +16,7 @@ NUMBERS = count(1)
 
 def play(teams, name, keep=lambda event: True, is_reported=True):
     """Send each event and report at its time. Returns the run's jobs, and the notifications that it caused."""
-    earlier_jobs = {job["key"] for job in teams.ask("acme", "jobs?limit=200")["jobs"]}
+    earlier_jobs = {job["key"] for job in teams.request("acme", "jobs?limit=200")["jobs"]}
     earlier_messages = len(teams.sent("acme"))
     events, reports = recording(name, teams.site.wall_ns(), next(NUMBERS))
     steps = [(report.get("end", report["start"]), "script-runs", [report]) for report in reports if is_reported]
@@ -24,9 +24,9 @@ def play(teams, name, keep=lambda event: True, is_reported=True):
         steps.append((datetime.fromisoformat(event["eventTime"]).timestamp() * 1e9, "events/openlineage", event))
     for at_ns, path, body in sorted(steps, key=lambda step: step[0]):
         teams.site.wait(max(0, at_ns - teams.site.wall_ns()) / 1e9)
-        teams.ask("acme", path, body)
+        teams.request("acme", path, body)
     teams.site.wait(150)
-    jobs = [job for job in teams.ask("acme", "jobs?limit=200")["jobs"] if job["key"] not in earlier_jobs]
+    jobs = [job for job in teams.request("acme", "jobs?limit=200")["jobs"] if job["key"] not in earlier_jobs]
     return jobs, teams.sent("acme")[earlier_messages:]
 
 
@@ -43,9 +43,9 @@ def a_caught_error_sends_no_notification(teams):
     assert outcomes(jobs, "nightly", "spark.nightly") == ["SATISFIED", "SATISFIED"]
     assert messages == []
     (launcher,) = [job["key"] for job in jobs if job["series"] == "nightly"]
-    assert len(teams.ask("acme", f"jobs?parent={quote(launcher)}")["jobs"]) == 3
+    assert len(teams.request("acme", f"jobs?parent={quote(launcher)}")["jobs"]) == 3
     (query,) = [job["key"] for job in jobs if job["outcome"] == "VIOLATED"]
-    assert f"a part of {launcher}, which alerts" in teams.ask("acme", f"jobs/{query}/notifications")["text"]
+    assert f"a part of {launcher}, which alerts" in teams.request("acme", f"jobs/{query}/notifications")["text"]
 
 
 def each_crash_is_one_incident_with_its_error(teams):

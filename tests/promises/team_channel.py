@@ -40,7 +40,7 @@ def play(teams):
     (copy,) = teams.slack.channels["#all"]
     assert message.colour == "red"
     assert "hunter2" in message.text
-    receipts = teams.ask("acme", f"jobs/{job}/notifications")["notifications"]
+    receipts = teams.request("acme", f"jobs/{job}/notifications")["notifications"]
     assert {row["receiver"]: row["state"] for row in receipts} == {"#all": "sent", "#data": "sent", "acme": "sent"}
 
     # The reload restarts the validator, and takes one channel away from the tenant.

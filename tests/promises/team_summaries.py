@@ -46,7 +46,7 @@ class SummaryTeams(Teams):
     def report(self, series, ago_s, phase="SUCCEEDED", took_s=10, tenant="acme"):
         end = self.site.wall_ns() - ago_s * 10**9
         event = {"job": f"{tenant}/canonical/prod/run/{series}-{ago_s}", "series": series, "phase": phase}
-        self.ask(tenant, "events/canonical", event | {"start": str(end - took_s * 10**9), "end": str(end)})
+        self.request(tenant, "events/canonical", event | {"start": str(end - took_s * 10**9), "end": str(end)})
 
     def posted(self, channel):
         return [message.text for message in self.slack.channels[channel] if "ummary" in message.text]
@@ -71,7 +71,7 @@ def prepare(teams):
         teams.command("series", "set", name, "--notify", channel)
     arguments = ("--tenant", "acme", "--every", "10:04", "--zone", "Europe/Zurich")
     assert site.command("summaries", "set", "#data", *arguments)[0] == 0
-    teams.ask("acme", "summaries/set", {"tenant": "", "destination": "#calm", "every": "Wed 09:04"})
+    teams.request("acme", "summaries/set", {"tenant": "", "destination": "#calm", "every": "Wed 09:04"})
     assert "may not notify" in site.command("summaries", "set", "#other", *arguments)[1]
     assert "not a valid recurring time" in site.command("summaries", "set", "#data", *arguments[:3], "25:00")[1]
     assert "time zone database" in site.command("summaries", "set", "#data", *arguments[:5], "Mars/Olympus")[1]
@@ -90,7 +90,7 @@ def preview(teams):
         "Runs: 9 met, 2 missed, 1 without a contract",
     ], found["text"]
     for recipient, count in {"#data": 2, "oncall": 5, "others": 4}.items():
-        assert teams.ask("acme", "summaries/preview", {"recipient": recipient})["summary"]["series"] == count
+        assert teams.request("acme", "summaries/preview", {"recipient": recipient})["summary"]["series"] == count
     assert teams.command("summaries", "preview", "C0123456789", "--tenant", "acme")["summary"]["series"] == 0
     for body in ({"recipient": "manager"}, {"recipient": "#data", "tenant": "acme"}):
         status, _ = teams.site.request(
@@ -113,7 +113,7 @@ def play(teams):
         "Weekly summary: nothing is failing, and nothing missed in 2 runs "
         "from 2023-11-08 09:04 UTC to 2023-11-15 09:04 UTC"
     )
-    contracts = teams.ask("acme", f"report?since={iso(DUE - DAY)}&until={iso(DUE)}")["contracts"]
+    contracts = teams.request("acme", f"report?since={iso(DUE - DAY)}&until={iso(DUE)}")["contracts"]
     runs = teams.summaries[0][1]["runs"]
     assert runs == {name: sum(row["runs"][name] for row in contracts) for name in runs}
     listed = teams.command("summaries", "list")

@@ -34,7 +34,7 @@ def period(since_s, until_s):
 
 
 def rows(teams, query="", tenant="acme"):
-    return {row["name"]: row for row in teams.ask(tenant, f"timeline?{query}")["rows"]}
+    return {row["name"]: row for row in teams.request(tenant, f"timeline?{query}")["rows"]}
 
 
 def event(series, ident, phase, start_s=None, end_s=None, **fields):
@@ -43,12 +43,12 @@ def event(series, ident, phase, start_s=None, end_s=None, **fields):
 
 
 def send(teams, *events):
-    teams.ask("acme", "events/canonical", list(events))
+    teams.request("acme", "events/canonical", list(events))
     teams.site.wait(40)
 
 
 def links(teams, ident):
-    found = teams.ask("acme", f"jobs/acme/canonical/prod/run/{ident}/dependencies")
+    found = teams.request("acme", f"jobs/acme/canonical/prod/run/{ident}/dependencies")
     return [
         [
             (one["series"], one["key"].rpartition("/")[2], one["is_met"], one["through"])
@@ -83,7 +83,7 @@ def night(teams):
     send(teams, event("load", "open", "RUNNING", changed_s - 100))
 
     until_s = changed_s + 1_200
-    timeline = teams.ask("acme", f"timeline?{period(begin_s, until_s)}")
+    timeline = teams.request("acme", f"timeline?{period(begin_s, until_s)}")
     backup = rows(teams, period(begin_s, until_s))["backup"]
     assert [(run["state"], seconds(run["start"]), seconds(run["end"]), run["host"]) for run in backup["runs"]] == [
         ("succeeded", slots[0] + 10, slots[0] + 25, "db1"),
@@ -96,7 +96,7 @@ def night(teams):
         "",
     ]
     assert backup["counts"] == Counter(
-        run["state"] for run in teams.ask("acme", "series?text=backup")["series"][0]["runs"]
+        run["state"] for run in teams.request("acme", "series?text=backup")["series"][0]["runs"]
     )
     assert list(map(seconds, backup["slots"])) == [*slots, *range(changed_s // 600 * 600 + 600, until_s, 600)]
     (pause,) = backup["pauses"]
@@ -107,7 +107,7 @@ def night(teams):
     later = rows(teams, period(changed_s, until_s))
     assert [(run["state"], run["end"]) for run in later["load"]["runs"]] == [("running", "")]
     assert later["backup"]["runs"] == []
-    assert teams.ask("acme", f"timeline?{period(changed_s, until_s)}")["outages"] == []
+    assert teams.request("acme", f"timeline?{period(changed_s, until_s)}")["outages"] == []
     for query, names in (("owner=databases", ["backup"]), ("text=oa", ["load"]), ("status=running", ["load"])):
         assert list(rows(teams, query)) == names
     assert rows(teams, tenant="beta") == rows(teams, "tenant=acme", "beta") == {}
@@ -123,8 +123,8 @@ def busy_series(teams):
     starts = enumerate(range(since_s, until_s, 10))
     send(teams, *(event("poll", number, phases.get(number, "SUCCEEDED"), at, at + 1) for number, at in starts))
     send(teams, *(event(f"other-{number}", f"o{number}", "SUCCEEDED", since_s, since_s + 1) for number in range(50)))
-    first = teams.ask("acme", f"timeline?{period(since_s, until_s)}")
-    second = teams.ask("acme", f"timeline?{period(since_s, until_s)}&cursor={first['next']}")
+    first = teams.request("acme", f"timeline?{period(since_s, until_s)}")
+    second = teams.request("acme", f"timeline?{period(since_s, until_s)}&cursor={first['next']}")
     assert len(first["rows"]) == 50
     assert len(second["rows"]) == 1
     assert second["next"] is None
@@ -163,7 +163,7 @@ def pipeline(teams):
     run("import", "i3", "FAILED")
     run("import", "i4")
     assert [links(teams, ident)[1] for ident in ("i2", "i3", "i4")] == [held, [], [("report", "", None, "")]]
-    (link,) = teams.ask("acme", "jobs/acme/canonical/prod/run/i3/dependencies")["needed_by"]
+    (link,) = teams.request("acme", "jobs/acme/canonical/prod/run/i3/dependencies")["needed_by"]
     assert (link["series"], link["uses_another_run"]) == ("report", True)
     path = "/api/v1/jobs/acme/canonical/prod/run/i2/dependencies"
     assert teams.site.request("GET", path, teams.tokens["beta"], b"")[0] == 404

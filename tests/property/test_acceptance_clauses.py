@@ -79,7 +79,7 @@ def read_everything() -> None:
 
 @pytest.mark.slow(also_in_python=True)
 @pytest.mark.parametrize("clause", list(clauses()), ids=str)
-def test_a_clause_that_is_forgotten_is_missed(clause: Clause) -> None:
+def test_removing_any_acceptance_clause_is_detected(clause: Clause) -> None:
     with (
         forgotten(clause),
         pytest.raises((AssertionError, AttributeError, IndexError, UnboundLocalError, ValueError, struct.error)),

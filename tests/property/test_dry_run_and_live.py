@@ -54,7 +54,7 @@ def live(contracts, events, folder, rng):
 
 
 @pytest.mark.parametrize("seed", [*range(3), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(3, 20))])
-def test_they_agree_through_delays_kills_and_a_failover(seed, tmp_path):
+def test_dry_run_and_live_site_agree_through_delays_kills_and_failover(seed, tmp_path):
     rng = random.Random(seed)
     contracts = [contract(name, spec, settle=rng.choice(("none", "30s"))) for name, spec in SPECS.items()]
     events = history(seed, START, 8)

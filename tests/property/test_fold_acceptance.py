@@ -301,7 +301,7 @@ def test_every_reason_of_log_acceptance_is_reached() -> None:
     assert reasons["accepted"] > 500
 
 
-def test_a_refused_command_changes_nobody_s_vote() -> None:
+def test_rejected_command_does_not_affect_block_acceptance() -> None:
     """A voters or fold command that was refused is an entry like any other: the next block is accepted."""
     reading = Reading(PRIMARY)
     reading.log(encode_log_record(reading.writer.leader(PRIMARY)))

@@ -43,7 +43,7 @@ def effective(history: History, records: list[Record]) -> dict[str, dict[str, An
 
 @search_settings(60)
 @given(histories(TIMELESS), seeds)
-def test_any_order_and_any_repetition_end_alike(history: History, seed: int) -> None:
+def test_order_and_duplicates_do_not_change_outcomes(history: History, seed: int) -> None:
     """Contracts first, in their order; then the events as they come, shuffled, reversed, each up to three times."""
     commands = [record for record in history.records if dict(record.headers)[KIND] == COMMAND]
     events = history.records[len(commands) :]
@@ -75,7 +75,7 @@ def test_a_dispute_that_ends_leaves_no_trace(history: History, seed: int) -> Non
 
 @search_settings(25)
 @given(histories(TIMELESS))
-def test_a_repeated_record_says_nothing_new(history: History) -> None:
+def test_duplicate_record_produces_no_entry(history: History) -> None:
     """An event twice in a row: the second time the fold has nothing to say."""
     fold = Fold(decode_genesis(history.genesis))
     position = 1

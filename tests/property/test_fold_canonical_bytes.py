@@ -40,7 +40,7 @@ def test_both_encoders_write_rfc_8785(document: Any) -> None:
 
 @search_settings(80)
 @given(seeds)
-def test_events_have_one_form(seed: int) -> None:
+def test_event_encoders_agree_with_rfc_8785(seed: int) -> None:
     """The event codec, the slow fold's own, and RFC 8785 agree (metric and label names of ASCII)."""
     event = event_of(random.Random(seed), HistoryOptions(), JOBS[0])
     event["metrics"] = {name.replace("é", "e"): value for name, value in event.get("metrics", {}).items()}
@@ -71,7 +71,7 @@ def test_entries_and_items_are_canonical() -> None:
 
 
 @pytest.mark.parametrize("value", [1.5, {"é": 1}, 2**53, [{"a": (1, -(2**53))}], {1: 2}, b"x"])
-def test_what_is_outside_of_the_domain_is_named(value: Any) -> None:
+def test_values_without_a_canonical_form_are_rejected(value: Any) -> None:
     """Fractions, keys beyond ASCII, long integers and foreign types have no canonical form here."""
     with pytest.raises(ValueError, match=r"^\$"):
         check_domain(value)

@@ -98,7 +98,7 @@ def _walk(tree: Any, places: list[tuple[Any, Any]]) -> None:
 @search_settings(120)
 @given(seeds)
 @example(377_335_790)  # a settle of 300 letters
-def test_both_take_the_same_contracts(seed: int) -> None:
+def test_both_implementations_accept_the_same_contracts(seed: int) -> None:
     """Sound ones and broken ones; version and canonical bytes are equal."""
     rng = Random(seed)
     document = changed(rng, contract_of(rng, "one", HistoryOptions(), rng.choice(THEMES)))
@@ -121,7 +121,7 @@ def test_both_take_the_same_contracts(seed: int) -> None:
         assert one.settle == other.settle
 
 
-def test_most_changed_contracts_are_refused_and_many_are_not() -> None:
+def test_mutated_contracts_include_valid_and_invalid_ones() -> None:
     """The test above looks at both sides of the border."""
     taken = 0
     for seed in range(150):
@@ -137,7 +137,7 @@ def test_most_changed_contracts_are_refused_and_many_are_not() -> None:
 
 @search_settings(120)
 @given(seeds)
-def test_both_select_the_same_contract(seed: int) -> None:
+def test_both_implementations_select_the_same_contract(seed: int) -> None:
     """Of several contracts with globs, labels, sources and kinds."""
     rng = Random(seed)
     documents = []

@@ -55,7 +55,7 @@ def test_restoring_at_every_record_changes_nothing(history: History, seed: int) 
 
 
 @pytest.mark.parametrize("seed", range(2))
-def test_a_history_cut_at_every_place_goes_on_alike(seed: int) -> None:
+def test_restoring_at_any_position_gives_the_same_entries_and_digest(seed: int) -> None:
     """For every place: restore once there, and fold the rest."""
     rng = random.Random(seed)
     history = build(rng, [rng.randrange(2**32) for _ in range(40)], HistoryOptions())

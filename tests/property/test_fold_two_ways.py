@@ -52,7 +52,7 @@ def test_fast_and_slow_agree_on_every_record(history: History) -> None:
 @pytest.mark.slow
 @search_settings(80)
 @given(histories(HistoryOptions(plain=True, records=60)))
-def test_they_agree_on_events_that_go_the_short_way(history: History) -> None:
+def test_fast_and_slow_agree_on_fast_path_events(history: History) -> None:
     compare(history)
 
 
@@ -74,7 +74,7 @@ def switched(history: History, version: int, place: int) -> History:
 
 @pytest.mark.slow(also_in_python=True)
 @pytest.mark.parametrize("seed", range(4))
-def test_they_agree_wherever_a_site_switches_to_version_3(seed: int) -> None:
+def test_fast_and_slow_agree_for_any_switch_point_to_version_3(seed: int) -> None:
     rng = random.Random(seed)
     history = build(rng, [rng.randrange(2**32) for _ in range(24)], HistoryOptions(plain=seed > 1, malformed=False))
     records = [row for row in history.records if b'"op": "epoch"' not in (row.value or b"")]

@@ -70,7 +70,7 @@ def report(sites: TwoSites, most: int = 100_000) -> dict[str, Any]:
 
 @search_settings(100)
 @given(st.integers(0, 2**32 - 1))
-def test_a_record_is_owed_exactly_while_the_new_fold_lacks_it(seed: int) -> None:
+def test_record_is_open_exactly_while_the_new_site_has_not_folded_it(seed: int) -> None:
     sites = play(Random(seed))
     found = report(sites)
     copied = found["partitions"][0]["copied"]
@@ -90,7 +90,7 @@ def test_a_record_is_owed_exactly_while_the_new_fold_lacks_it(seed: int) -> None
 
 @search_settings(100)
 @given(st.integers(0, 2**32 - 1), st.integers(1, 9))
-def test_a_fork_that_is_too_long_to_list_is_counted_alike(seed: int, most: int) -> None:
+def test_truncated_fork_report_has_the_same_totals(seed: int, most: int) -> None:
     sites = play(Random(seed))
     whole = report(sites)
     short = report(sites, most)

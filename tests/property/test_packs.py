@@ -38,7 +38,7 @@ def told(history: History, records: list[Record]) -> tuple[list[dict[str, Any]],
 
 
 @pytest.mark.parametrize("seed", range(60))
-def test_a_pack_says_what_its_events_say_one_by_one(seed: int) -> None:
+def test_pack_folds_like_its_individual_events(seed: int) -> None:
     rng = random.Random(seed)
     history = build(
         rng, [rng.randrange(2**32) for _ in range(50)], HistoryOptions(plain=seed % 2 == 0, malformed=False)
@@ -63,7 +63,9 @@ lines = st.binary(max_size=8).map(lambda value: value.replace(b"\n", b" "))
     st.lists(st.tuples(places, lines, st.sampled_from((b"", TRACE))), min_size=1, max_size=9),
     st.booleans(),
 )
-def test_what_is_packed_is_read(offset: int, rows: list[tuple[tuple[int, int], bytes, bytes]], follows: bool) -> None:
+def test_pack_encoding_round_trips(
+    offset: int, rows: list[tuple[tuple[int, int], bytes, bytes]], follows: bool
+) -> None:
     at = []
     for (step, ordinal), _, _ in rows:
         offset += step
@@ -88,7 +90,7 @@ def test_what_is_packed_is_read(offset: int, rows: list[tuple[tuple[int, int], b
         (TRACES, b"- - -"),
     ],
 )
-def test_headers_that_do_not_fit_are_refused(name: str, content: bytes) -> None:
+def test_inconsistent_pack_headers_are_rejected(name: str, content: bytes) -> None:
     mark = SourceMark("topic", 0, 0, Coordinate(10**17, 0), None, 0)
     value, headers = encode_pack(Pack(mark, [mark.at, Coordinate(10**17 + 1, 0)], [b"a", b"b"], ()))
     headers = [pair for pair in headers if pair[0] != name]
@@ -98,7 +100,7 @@ def test_headers_that_do_not_fit_are_refused(name: str, content: bytes) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("packed", [False, True])
-def test_most_events_of_a_real_cluster_go_the_short_way(packed: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_most_events_of_a_real_cluster_take_the_fast_path(packed: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     left = []
     rules = Fold._fold_event
     monkeypatch.setattr(Fold, "_fold_event", lambda fold, at, value: (left.append(value), rules(fold, at, value))[1])

@@ -63,7 +63,7 @@ def with_rollouts(seed: int) -> tuple[History, list[dict]]:
 
 @pytest.mark.slow(also_in_python=True)
 @pytest.mark.parametrize("first", range(0, 8, 4))
-def test_they_agree_and_the_histories_reach_every_rule(first):
+def test_both_folds_agree_on_adopted_and_reverted_rollouts(first):
     adopted = returned = 0
     for seed in range(first, first + 4):
         history, entries = with_rollouts(seed)

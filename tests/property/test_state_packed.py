@@ -23,7 +23,7 @@ from support.histories.effort import search_settings
 @pytest.fixture(autouse=True, scope="module")
 def _packed() -> Iterator[None]:
     with (
-        patch.multiple(finished_jobs, _FULL=2, _LATEST=1, _MOST=2, _OPEN=1),
+        patch.multiple(finished_jobs, _FULL=2, _LATEST=1, _MAX_UNCOMPRESSED=2, _OPEN=1),
         patch.object(state, "MANY", 3),
         patch.object(state_topic, "MANY", 3),
     ):
@@ -49,7 +49,7 @@ def test_packed_jobs_change_nothing(history: History) -> None:
 
 @search_settings(100)
 @given(seeds)
-def test_contents_are_the_last_word_on_each_key(seed: int) -> None:
+def test_contents_hold_the_last_committed_value_of_each_key(seed: int) -> None:
     rng = random.Random(seed)
     contents = Contents()
     plain = dict[bytes, bytes]()

@@ -124,7 +124,7 @@ def same(one: Replica, other: Replica) -> None:
 
 
 @pytest.mark.slow
-def test_a_replica_can_begin_from_the_topic_at_any_moment() -> None:
+def test_replica_restores_from_the_state_topic_after_any_flush() -> None:
     """Only before the first flush is there nothing to restore. A short history may never get that far."""
     restored: list[bool] = []
 

@@ -17,7 +17,7 @@ from support.histories.effort import search_settings
 @pytest.mark.slow(also_in_python=True)
 @search_settings(100)
 @given(histories())
-def test_the_state_has_the_last_word_on_every_job_that_it_remembers(history: History) -> None:
+def test_state_matches_the_latest_entry_of_every_retained_job(history: History) -> None:
     replica = Replica(history.genesis, 0, HOME)
     said: dict[str, LatestEntry] = {}
     for offset, record in enumerate(history.all):

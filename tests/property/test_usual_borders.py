@@ -40,7 +40,7 @@ BORDERS = {
 @pytest.mark.slow(also_in_python=True)
 @pytest.mark.parametrize("known", [False, True])
 @pytest.mark.parametrize("field", BORDERS)
-def test_both_folds_agree_at_the_borders_of_a_field(field, known):
+def test_both_folds_agree_on_boundary_values_of_each_field(field, known):
     kinds = set()
     for value in BORDERS[field]:
         events = [{"job": JOB, "at": "3", "phase": "PENDING"}] if known else []

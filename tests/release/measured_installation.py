@@ -48,7 +48,7 @@ class NoteCount:
     def kinds(self):
         return Counter(key.partition("/")[0] for key in self._sizes)
 
-    def figures(self):
+    def metrics(self):
         """The last four fields of a `Sample`."""
         state = [size for key, size in self._sizes.items() if key.partition("/")[0] not in HISTORY_KINDS]
         return len(state), sum(state) / 1024, len(self._sizes) - len(state), self._writes
@@ -70,7 +70,7 @@ class MeasuredInstallation(RealInstallation):
                 for message in consumer.consume(100_000, 1):
                     if message.error() is None:
                         self.notes.read(message.key(), message.value())
-                self.samples.append(Sample(self.now(), *resources_of(pids), *self.notes.figures()))
+                self.samples.append(Sample(self.now(), *resources_of(pids), *self.notes.metrics()))
                 yield self.samples[-1].at + SAMPLE_S - 1
 
     def kill_hung_scripts(self):

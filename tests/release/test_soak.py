@@ -35,7 +35,7 @@ EVERY_S = 35
 LENGTH_S = (10, 20)
 FAILOVER_S = 60  # before the end of the day
 # The judge expects a failover to lose only the last few seconds, so ingest must have caught up from earlier faults.
-CALM_S = 90
+QUIET_PERIOD_S = 90
 FEWEST_MINUTES = 8  # Every fault then happens at least once.
 
 
@@ -45,7 +45,7 @@ def draw_faults(company):
     faults = [Fault("stop", "serve", company.begin + 5, company.begin + 15)]
     # A process opens further Kafka clients when it first takes each role, so the warm-up switches there and back.
     kinds = chain(["switchover"], cycle(RECURRING))
-    for begin, kind in zip(range(company.begin + 45, last - CALM_S, EVERY_S), kinds, strict=False):
+    for begin, kind in zip(range(company.begin + 45, last - QUIET_PERIOD_S, EVERY_S), kinds, strict=False):
         is_receiver = kind in ("receiver-503", "lost-response")
         target = dice.choice(list(RECEIVERS)) if is_receiver else "serve" * (kind == "pause")
         faults.append(Fault(kind, target, begin, begin + (0 if kind == "switchover" else dice.uniform(*LENGTH_S))))

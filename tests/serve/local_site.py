@@ -36,7 +36,7 @@ def local_site(folder, logs, *words, source=None):
     site = Served(Running("serve", words, log, folder, variables, fresh=source is not None))
     try:
         # On a busy machine, the first start of a source that is not compiled yet can take minutes.
-        until(lambda: site.events("listening") or site.process.code is not None, "the API", patience_s=_START_S)
+        until(lambda: site.events("listening") or site.process.code is not None, "the API", timeout_s=_START_S)
         site.logs("listening", service="api")
         yield site
     finally:

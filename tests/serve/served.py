@@ -46,7 +46,7 @@ class Served:
 
     def events(self, event: str, **fields) -> list[dict[str, Any]]:
         """The log lines of an event that have these fields."""
-        lines = [json.loads(line) for line in self.process.said.splitlines() if line[:1] + line[-1:] == "{}"]
+        lines = [json.loads(line) for line in self.process.output.splitlines() if line[:1] + line[-1:] == "{}"]
         return [line for line in lines if line["event"] == event and fields.items() <= line.items()]
 
     def logs(self, event: str, meanwhile=None, **fields) -> dict[str, Any]:

@@ -73,12 +73,12 @@ def test_commands_use_the_index_of_a_running_serve(teams, monkeypatch, tmp_path)
         ]
         for process in both:
             running.callback(process.kill)
-        until(lambda: all(job in process.said for process in both), lambda: f"the first jobs from {both}")
+        until(lambda: all(job in process.output for process in both), lambda: f"the first jobs from {both}")
         for key in ("beta/canonical/prod/run/later", "acme/canonical/prod/run/later"):
             teams.served.send(key, "SUCCEEDED")
             teams.served.shows(key, "SATISFIED")
-        until(lambda: all(key in process.said for process in both), lambda: f"the new job from {both}")
-        assert both[0].said == both[1].said
+        until(lambda: all(key in process.output for process in both), lambda: f"the new job from {both}")
+        assert both[0].output == both[1].output
 
     monkeypatch.undo()
     (tmp_path / "primary.sqlite").rename(tmp_path / "elsewhere.sqlite")

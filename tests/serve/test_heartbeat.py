@@ -44,7 +44,9 @@ def test_the_heartbeat_is_called_and_a_disabled_receiver_is_reported(serve, stac
             return finality("--config", config, *words, folder=tmp_path)
 
         until(lambda: outside.beats, lambda: f"a heartbeat from {served.process}")
-        assert served.get("jobs")["jobs"] == run("jobs", "list", "--json").document["jobs"] == operator.told == []
+        assert (
+            served.get("jobs")["jobs"] == run("jobs", "list", "--json").document["jobs"] == operator.notifications == []
+        )
         served.send("acme/canonical/prod/nightly/1", "FAILED")
         until(lambda: operator.bodies, lambda: f"a system alert from {served.process}")
         assert [body["data"]["contract"] for body in operator.bodies] == ["primary/receiver/team"]

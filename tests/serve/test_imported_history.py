@@ -15,7 +15,7 @@ from support.web.alert_receivers import SECRET, WebhookServer
 HOUR = 3_600 * 10**9
 
 
-def test_the_import_pages_nobody_and_a_new_failure_is_named(serve, stack1, tmp_path):
+def test_import_sends_no_alert_and_a_new_failure_does(serve, stack1, tmp_path):
     hook = WebhookServer(lambda: time.time_ns() // 10**6)
     receiver = f'[alerts.receivers.hook]\nkind = "webhook"\nurl = "{hook.url}/hook"\nkey = "{SECRET}"\n'
     config = write_config(tmp_path, stack1, more=receiver)
@@ -43,11 +43,11 @@ def test_the_import_pages_nobody_and_a_new_failure_is_named(serve, stack1, tmp_p
         assert [row["display_name"] for row in found] == ["billing-export"] * 14
 
         report("sitemap-1", "FAILED", message="disk <b>full</b>", url="https://ci.example.com/1")
-        until(lambda: hook.told, "the alert")
+        until(lambda: hook.notifications, "the alert")
         assert statuses()["sitemap"] == "failing"
         report("sitemap-2", "SUCCEEDED")
-        until(lambda: len(hook.told) > 1, "the resolution")
-        assert [kind for kind, _ in hook.told] == ["opened", "resolved"]
+        until(lambda: len(hook.notifications) > 1, "the resolution")
+        assert [kind for kind, _ in hook.notifications] == ["opened", "resolved"]
         for text in ("sitemap-1", "disk <b>full</b>", "https://ci.example.com/1"):
             assert text in json.dumps(hook.bodies[0])
     finally:

@@ -81,8 +81,8 @@ def test_a_site_starts_again_after_eight_days(serve, stack1, tmp_path):
 
     age(site, 8)
     refused = serve(config)
-    refused.process.ends(4)
-    assert "finality site accept-loss" in refused.process.said
+    refused.process.assert_exits(4)
+    assert "finality site accept-loss" in refused.process.output
     listed = run("site", "accept-loss", "--dry-run", "--json").document
     assert (listed["accepted"], bool(listed["input"]), bool(listed["sources"])) == (False, True, True)
     assert "events that were not processed are lost" in run("site", "accept-loss").out

@@ -21,13 +21,13 @@ def fail_a_run(team, hook, series):
     def openings():
         return [body for body in hook.bodies if body["type"] == "finality.alert.opened" and job in str(body)]
 
-    return job, until(openings, lambda: f"the alert of {series}: {hook.told}")[0]["data"]["alert"]
+    return job, until(openings, lambda: f"the alert of {series}: {hook.notifications}")[0]["data"]["alert"]
 
 
 def excuse(team, hook, job, alert):
     team.served.shows(job, "VIOLATED")
     team.command("jobs", "excuse", job, "--reason", "planned work")
-    until(lambda: ("resolved", alert) in hook.told, lambda: f"the end of {alert}: {hook.told}")
+    until(lambda: ("resolved", alert) in hook.notifications, lambda: f"the end of {alert}: {hook.notifications}")
 
 
 def stop(team):
@@ -57,7 +57,7 @@ def test_an_upgrade_and_a_rollback_keep_the_index_and_the_open_alerts(serve, sta
         excuse(team, hook, second_job, second)
         stop(team)
 
-    assert hook.told == [
+    assert hook.notifications == [
         ("opened", first),
         ("opened", second),
         ("resolved", first),

@@ -44,7 +44,7 @@ class Team:
         return page and {row["name"]: row["status"] for row in page["series"]}
 
 
-def test_excuse_share_pause_and_retire(serve, stack1, tmp_path):
+def test_series_can_be_excused_shared_paused_and_retired_across_restarts(serve, stack1, tmp_path):
     with closing(WebhookServer(lambda: time.time_ns() // 10**6)) as hook:
         receiver = f'[alerts.receivers.hook]\nkind = "webhook"\nurl = "{hook.url}/hook"\nkey = "{SECRET}"\n'
         config = write_config(tmp_path, stack1, more=f'{receiver}owners = ["payments"]\n')
@@ -54,9 +54,11 @@ def test_excuse_share_pause_and_retire(serve, stack1, tmp_path):
         team.apply("beta", "report", after=[{"series": "load", "tenant": "acme", "within": "1h"}])
 
         failed = team.run("acme", "load", "FAILED", "VIOLATED")
-        until(lambda: hook.told, "the alert")
+        until(lambda: hook.notifications, "the alert")
         team.command("jobs", "excuse", failed, "--reason", "the bank was closed")
-        until(lambda: len(hook.told) == 2 and team.statuses() == {"load": "ok"}, "the excuse to close the alert")
+        until(
+            lambda: len(hook.notifications) == 2 and team.statuses() == {"load": "ok"}, "the excuse to close the alert"
+        )
         assert "the bank was closed" in hook.bodies[-1]["data"]["reason"]
 
         team.command("series", "share", "load", "--with", "beta", "--api", team.served.url)
@@ -69,7 +71,7 @@ def test_excuse_share_pause_and_retire(serve, stack1, tmp_path):
         team.apply("acme", "load", owner="payments", expect=minutely)
         team.apply("acme", "other", owner="payments", expect=minutely)
         time.sleep(60 - time.time() % 60)  # The first slot is at a full minute.
-        until(lambda: len(hook.told) == 3, "the missed run of the series that is not paused")
+        until(lambda: len(hook.notifications) == 3, "the missed run of the series that is not paused")
         assert len(team.served.get("jobs?tenant=acme&series=load")["jobs"]) == 2
 
         serve.kill_all()

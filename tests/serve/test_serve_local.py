@@ -78,7 +78,7 @@ def test_a_job_survives_ctrl_c_and_a_kill_and_no_process_is_left(program, tmp_pa
         assert "already running in this folder" in second.stderr
         assert len(processes_in(folder)) >= 3
         first.process.signal(signal.SIGINT)
-        first.process.ends(0)
+        first.process.assert_exits(0)
         assert processes_in(folder) == []
 
         (folder / "own.toml").write_text('[alerts]\nquiet = "5m"\n')

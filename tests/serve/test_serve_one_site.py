@@ -58,7 +58,7 @@ def test_one_process_creates_its_topics_and_alerts_on_a_failed_job(serve, stack1
         site = serve(config, "--grpc-listen", "127.0.0.1:0", "--scaler-listen", "127.0.0.1:0")
         site.runs(*SITE, "scaler")
         site.logs("alerts_begin")
-        assert f"The dashboard is at {site.url}\n" in site.process.said
+        assert f"The dashboard is at {site.url}\n" in site.process.output
         site.send(JOB, "FAILED")
         site.shows(JOB, "VIOLATED")
         until(lambda: receiver.bodies, "the alert")
@@ -75,7 +75,7 @@ def test_one_process_creates_its_topics_and_alerts_on_a_failed_job(serve, stack1
     assert command(config, "setup", "check", "--json").document["differences"] == []
 
     site.process.signal(signal.SIGTERM)
-    site.process.ends(0)
+    site.process.assert_exits(0)
     assert {line["service"] for line in site.events("stopped")} == {"serve", *SITE, "scaler"}
 
 
@@ -96,12 +96,12 @@ def test_the_borg_sample_has_its_known_outcomes_despite_a_kill(serve, stack1, tm
         return max((value for _, value in site.metric("finality_source_records_total")), default=0)
 
     killed = serve(config)
-    until(lambda: ingested(killed) > 10_000, lambda: f"the first records; {killed.process}", patience_s=300)
+    until(lambda: ingested(killed) > 10_000, lambda: f"the first records; {killed.process}", timeout_s=300)
     killed.process.kill()
     listed = command(config, "jobs", "list", "--limit", "0", "--json").document["jobs"]
     assert {row["key"]: row["outcome"] for row in listed} != known, "the kill must come before the end"
     indexing = serve(config)  # The index is the slowest stage, so it gets a kill of its own.
-    until(lambda: indexed(indexing) > 10_000, lambda: f"the first jobs; {indexing.process}", patience_s=300)
+    until(lambda: indexed(indexing) > 10_000, lambda: f"the first jobs; {indexing.process}", timeout_s=300)
     indexing.process.kill()
 
     def outcomes(site):
@@ -171,7 +171,7 @@ def test_a_fatal_error_of_one_component_ends_the_process_with_its_code(serve, st
     config = write_config(tmp_path, stack1)
     with socket.create_server(("127.0.0.1", 0)) as taken:
         blocked = serve(config, "--listen", f"127.0.0.1:{taken.getsockname()[1]}")
-        blocked.process.ends(2)
+        blocked.process.assert_exits(2)
     assert [line["service"] for line in blocked.events("failed", exit_code=2)] == ["api"]
 
     config.write_text(config.read_text() + '[sources.canonical]\ntopics = ["later"]\n')
@@ -184,10 +184,10 @@ def test_a_fatal_error_of_one_component_ends_the_process_with_its_code(serve, st
     client = open_admin(opened.kafka, "test")
     lost = opened.names.topic("input")
     client.delete_topics([lost], operation_timeout=30)[lost].result(60)
-    site.process.ends(4)
+    site.process.assert_exits(4)
     assert "LOG_SHRUNK" in site.events("failed", service="reconciler")[0]["message"]
 
     restarted = serve(config)
-    restarted.process.ends(2)
-    assert f"topic {lost} is missing" in restarted.process.said
+    restarted.process.assert_exits(2)
+    assert f"topic {lost} is missing" in restarted.process.output
     assert topic_names(opened.kafka, lost) == [], "an empty replacement would hide the loss"

@@ -67,8 +67,8 @@ def operate(case, line, code=0, meanwhile=lambda: None):
     """Run one line of a runbook. A busy test machine gets more time than the default."""
     patience = ["--wait", "240"] if "failback" in line else []
     command = case.finality(*shlex.split(line)[1:], *patience)
-    command.ends(code, meanwhile)
-    return command.said
+    command.assert_exits(code, meanwhile)
+    return command.output
 
 
 def fail_back(case, load):
@@ -158,7 +158,7 @@ def test_a_forced_failover_while_the_first_site_is_down_and_the_failback(case, s
 
 def test_a_replaced_site_that_still_runs_steps_down(case, serve):
     primary, dr, work, load = start_both(case, serve)
-    case.finality("site", "takeover", "--forced", "--accept-fork").ends(0, meanwhile=load.step)
+    case.finality("site", "takeover", "--forced", "--accept-fork").assert_exits(0, meanwhile=load.step)
     primary.logs("role", role="archive")
     until(lambda: primary.components() == {"serve", "api", "validator"}, "the engine to stop")
     dr.runs(*ACTIVE, "ingest from primary")

@@ -95,6 +95,6 @@ def test_status_and_watch_see_a_distant_site_running(serve, links, tmp_path):
         (status,) = command(far, "site", "status", "--site", "primary", "--json").document["sites"]
         assert (status["role"], status["voters"][0]["lives"]) == ("active", True)
         watcher.wait_for_line("primary is ")
-        assert watcher.said == "primary is active and reachable\n"
+        assert watcher.output == "primary is active and reachable\n"
     finally:
         watcher.kill()

@@ -39,7 +39,7 @@ def read_a_source_that_missed_the_standby(config, site, topic):
     producer.close()
 
 
-def test_the_standby_and_the_archive_have_everything(serve, stack1, tmp_path):
+def test_contracts_sources_and_tokens_survive_failover_and_restore(serve, stack1, tmp_path):
     topic = fresh_name()
     config = write_config(tmp_path, stack1, ("primary", "dr"), f'[topics.allow]\nacme = ["{topic}"]\n')
     primary = serve(config)

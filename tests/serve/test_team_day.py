@@ -27,7 +27,7 @@ def test_a_teams_day_needs_only_a_url_and_a_token(teams, stack1):
         run("diff -f acme --prune")
 
         run("exec --name payroll -- sh -c 'echo the disk is full >&2; exit 7'", 7)
-        until(lambda: teams.receiver.told, "the notification")
+        until(lambda: teams.receiver.notifications, "the notification")
         (alert,) = run("alerts list --json").document["alerts"]
         assert alert["contract"] == "payroll"
         assert "the disk is full" in alert["error"]

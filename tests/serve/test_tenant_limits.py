@@ -59,7 +59,7 @@ def test_no_event_over_a_limit_is_lost(serve, stack1, tmp_path):
     until(lambda: (jobs("crowd"), jobs("flood")) == wanted, lambda: f"{wanted}: {jobs('crowd')}, {jobs('flood')}")
 
 
-def test_redis_tells_the_time_that_a_single_voter_checks_its_clock_against(stack1):
+def test_redis_clock_returns_the_current_time(stack1):
     before = time.time_ns()
     told = RedisClock([stack1.redis_url], RedisOptions(timeout_s=30))()
     assert before - 10**9 < told < time.time_ns() + 10**9

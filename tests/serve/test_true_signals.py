@@ -77,7 +77,7 @@ def test_partitions_that_were_added_to_the_input_topic_are_reported_and_left_emp
     site.shows(f"{JOB}0", "VIOLATED")
 
 
-def test_a_site_whose_clock_the_brokers_reject_names_the_clock_and_resumes(serve, skewed, stack1, tmp_path):
+def test_site_reports_clock_skew_rejected_by_brokers_and_resumes(serve, skewed, stack1, tmp_path):
     config = write_config(tmp_path, stack1)
     serve.configs.add(config)
     site = skewed(config)
@@ -101,5 +101,5 @@ def test_the_active_site_is_ready_while_its_standby_is_unreachable(serve, skewed
         alone.write_text(config.read_text().replace(stack1.cluster("dr").bootstrap, f"127.0.0.1:{gone.port}"))
         site = skewed(alone)
         assert "standby dr" in site.logs("alert", alert="RETENTION")["message"]
-        until(lambda: site.page("/readyz")[0] == 200, lambda: str(site.page("/readyz")), patience_s=15)
+        until(lambda: site.page("/readyz")[0] == 200, lambda: str(site.page("/readyz")), timeout_s=15)
         assert request(f"{site.url}/api/v1/ping/backup")[0] == 503, "The standby may hold tokens."

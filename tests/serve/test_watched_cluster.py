@@ -30,7 +30,7 @@ KINDS = {
 def cluster(tmp_path_factory):
     with running_cluster(tmp_path_factory.mktemp("cluster")) as made:
         for path in ROOT.glob("schemas/*.crd.yaml"):
-            made.ask("POST", CRDS, yaml.safe_load(path.read_text()))
+            made.request("POST", CRDS, yaml.safe_load(path.read_text()))
         yield made
 
 
@@ -44,13 +44,13 @@ def define(cluster, kind):
     schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
     versions = [{"name": version, "served": True, "storage": True, "schema": schema}]
     spec = {"group": group, "scope": "Namespaced", "names": {"plural": plural, "kind": kind}, "versions": versions}
-    cluster.ask("POST", CRDS, {"metadata": {"name": f"{plural}.{group}"}, "spec": spec})
+    cluster.request("POST", CRDS, {"metadata": {"name": f"{plural}.{group}"}, "spec": spec})
     until(lambda: cluster.http.get(path_of(kind)).is_success, f"the CRD of {kind}")
 
 
 def create(cluster, kind, name, status):
     head = {"apiVersion": KINDS[kind].rpartition("/")[0], "kind": kind, "metadata": {"name": name}}
-    cluster.ask("POST", path_of(kind), head | {"spec": {}, "status": status})
+    cluster.request("POST", path_of(kind), head | {"spec": {}, "status": status})
 
 
 def tekton(status, reason, message=""):
@@ -74,8 +74,8 @@ def test_jobs_contracts_and_custom_resources_are_followed_across_a_restart(clust
     for name in ("ray", "ray-deleted"):
         create(cluster, "RayJob", name, {"jobStatus": "RUNNING", "jobDeploymentStatus": "Running"})
     applied = f"/apis/finality.dev/v1alpha1/namespaces/{space}/statefuljobs"
-    cluster.ask("POST", applied, json.loads(resource(space, "nightly", SPEC)))
-    cluster.ask("POST", f"/apis/batch/v1/namespaces/{space}/cronjobs", cron_job("yearly", schedule="0 5 1 1 *"))
+    cluster.request("POST", applied, json.loads(resource(space, "nightly", SPEC)))
+    cluster.request("POST", f"/apis/batch/v1/namespaces/{space}/cronjobs", cron_job("yearly", schedule="0 5 1 1 *"))
     has_status(cluster, space, "nightly", "Applied")
     for name in ("nightly-1", "unobserved"):
         create_job(cluster, space, name)
@@ -86,22 +86,22 @@ def test_jobs_contracts_and_custom_resources_are_followed_across_a_restart(clust
     assert [name.split("-")[:2] for name in contracts(config)] == [["team/cronjob", "yearly"], ["team/nightly"]]
 
     shows(site, space, "phase", dict.fromkeys(("pipeline", "ray", "ray-deleted"), "RUNNING") | {"task": "SUCCEEDED"})
-    cluster.ask("PATCH", path_of("PipelineRun", "pipeline"), {"status": tekton("False", "Failed", "lint failed")})
+    cluster.request("PATCH", path_of("PipelineRun", "pipeline"), {"status": tekton("False", "Failed", "lint failed")})
     assert "lint failed" in shows(site, space, "phase", {"pipeline": "FAILED"})["pipeline"]["message"]
     assert site.metric("finality_kubernetes_broken_watches")[0][1] == 0
 
     site.process.stop()
     cluster.end_pod(cluster.open_pods(space, "unobserved")[0], 0)
     failed = {"phase": "Failed", "message": "no input"}
-    cluster.ask("PATCH", path_of("Workflow", "flow"), {"status": failed | {"nodes": {"flow-1": failed}}})
-    cluster.ask(
+    cluster.request("PATCH", path_of("Workflow", "flow"), {"status": failed | {"nodes": {"flow-1": failed}}})
+    cluster.request(
         "PATCH", path_of("RayJob", "ray"), {"status": {"jobStatus": "SUCCEEDED", "jobDeploymentStatus": "Complete"}}
     )
-    cluster.ask("DELETE", path_of("RayJob", "ray-deleted"))
+    cluster.request("DELETE", path_of("RayJob", "ray-deleted"))
     site = serve(config)
     ended = dict.fromkeys(("unobserved", "ray"), "SUCCEEDED") | dict.fromkeys(("flow", "load"), "FAILED")
     shows(site, space, "phase", ended | {"ray-deleted": "CANCELLED"})
-    cluster.ask("POST", applied, json.loads(resource(space, "weekly", SPEC | {"selector": {"job": "weekly-*"}})))
+    cluster.request("POST", applied, json.loads(resource(space, "weekly", SPEC | {"selector": {"job": "weekly-*"}})))
     has_status(cluster, space, "weekly", "Applied")
     writes = site.metric("finality_kubernetes_status_writes_total")
     assert writes[0][1] == 1, "the status of nightly has not changed, so only that of weekly is written"

@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 PACKAGE = Path(__file__).resolve().parents[2] / "services" / "finality"
 CORPUS = Path(__file__).with_name("corpus.ndjson")
-MOST_SEEDS = 2000
+MAX_SEEDS = 2000
 
 
 class Mutant(NamedTuple):
@@ -216,7 +216,7 @@ MUTANTS = (
 )
 
 
-def hunt(mutant: Mutant, seeds: int = MOST_SEEDS, processes: int = 0) -> Caught:
+def hunt(mutant: Mutant, seeds: int = MAX_SEEDS, processes: int = 0) -> Caught:
     """Run seeds on a copy of the package that has the slip, until one breaks."""
     with tempfile.TemporaryDirectory() as folder:
         copy = Path(folder) / "finality"

@@ -13,7 +13,7 @@ from finality.lab.simulation.failures.plan import Fault
 from finality.lab.simulation.scheduler import MS
 from finality.lab.simulation.simulated_site import SimulatedSite
 from finality.lab.simulation.workload import RAW, Work
-from finality.verify import Finding
+from finality.verify import CheckFailure
 from finality.verify.drill_report import check_report
 from finality.verify.drill_report.measurements import compute
 from finality.verify.drill_report.read_report_folder import Folder
@@ -29,7 +29,7 @@ def played(kind: str, monkeypatch: pytest.MonkeyPatch) -> tuple[SimulatedSite, W
     judged: list[tuple[SimulatedSite, Work]] = []
     judge = run.judge
 
-    def look(site: SimulatedSite, work: Work) -> list[Finding]:
+    def look(site: SimulatedSite, work: Work) -> list[CheckFailure]:
         judged.append((site, work))
         return judge(site, work)
 
@@ -60,7 +60,7 @@ def report(drill: DrillFolder, site: SimulatedSite, work: Work) -> dict[str, Any
 
 
 @pytest.mark.parametrize("kind", ["planned", "cut"])
-def test_what_the_simulator_finds_sound_has_sound_figures(
+def test_report_of_a_simulated_failover_has_correct_measurements(
     kind: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     site, work = played(kind, monkeypatch)

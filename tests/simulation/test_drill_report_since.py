@@ -28,7 +28,7 @@ from finality.lab.simulation.failures.plan import Fault
 from finality.lab.simulation.scheduler import MS
 from finality.lab.simulation.simulated_site import SimulatedSite
 from finality.lab.simulation.workload import RAW, Work
-from finality.verify import Finding
+from finality.verify import CheckFailure
 from finality.verify.drill_report.measurements import compute
 from finality.verify.drill_report.read_report_folder import Folder
 from support.histories.drill_folder import DrillFolder
@@ -47,7 +47,7 @@ def played() -> SimulatedSite:
     judged: list[SimulatedSite] = []
     judge = run.judge
 
-    def look(site: SimulatedSite, work: Work) -> list[Finding]:
+    def look(site: SimulatedSite, work: Work) -> list[CheckFailure]:
         judged.append(site)
         return judge(site, work)
 
@@ -120,7 +120,7 @@ def change(drill: DrillFolder, name: str, edit: Callable[[list[Any]], object]) -
     drill.rows(name, rows)
 
 
-def test_a_part_of_the_history_tells_the_same(played: SimulatedSite, tmp_path: Path) -> None:
+def test_partial_history_gives_the_same_failover_report(played: SimulatedSite, tmp_path: Path) -> None:
     whole = checked(written(tmp_path / "whole", played, 0)[0].path)
     told = ("takeovers", "leads", "lost", "doubled", "equal", "partitions")
     drill, journal = written(tmp_path / "part", played, BLOCKS)
@@ -133,7 +133,7 @@ def test_a_part_of_the_history_tells_the_same(played: SimulatedSite, tmp_path: P
     assert {name: own[name] for name in SAME} == {name: part[name] for name in SAME}
 
 
-def test_what_does_not_follow_from_the_stated_place_is_not_equal(played: SimulatedSite, tmp_path: Path) -> None:
+def test_changed_input_or_start_position_is_reported_as_unequal(played: SimulatedSite, tmp_path: Path) -> None:
     """A changed input record behind it, or another place: whoever wrote the journal cannot choose."""
     drill, journal = written(tmp_path, played, BLOCKS)
     change(drill, "dr/input.ndjson.gz", lambda rows: rows[3].__setitem__(4, rows[3][4] + " "))
@@ -178,7 +178,7 @@ def test_entries_are_recomputed_from_a_saved_state(played: SimulatedSite, tmp_pa
 
 
 @pytest.mark.parametrize("odd", [None, "x", -5, 2**80, 1.5, True, ["a", "b"], {}, "\ud800"], ids=ascii)
-def test_a_strange_place_is_refused_in_one_line(odd: Any, played: SimulatedSite, tmp_path: Path) -> None:
+def test_malformed_start_position_in_the_journal_is_rejected(odd: Any, played: SimulatedSite, tmp_path: Path) -> None:
     """A stranger may have written the journal."""
     drill, journal = written(tmp_path, played, BLOCKS)
     (since,) = [row for row in journal if row["do"] == "since" and row["site"] == "dr"]

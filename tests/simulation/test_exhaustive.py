@@ -60,7 +60,7 @@ def test_publication_and_leader_change_are_safe_by_acceptance_alone(world: World
     ],
     ids=["three terms", "wild", "cut"],
 )
-def test_they_are_safe_for_longer(world: World) -> None:
+def test_publication_and_leader_change_are_safe_in_larger_models(world: World) -> None:
     found = explore(world, Site().moves)
     assert found.violation == "", "\n".join(found.trace)
 
@@ -68,7 +68,7 @@ def test_they_are_safe_for_longer(world: World) -> None:
 @pytest.mark.parametrize(
     ("rule", "says"), [("L1", "L1"), ("L2", "I6"), ("L3", "L3"), ("L4", "L4"), ("L5", "L5"), ("L6", "I6"), ("L7", "")]
 )
-def test_a_rule_of_the_log_that_is_forgotten_is_missed(rule: str, says: str) -> None:
+def test_removing_a_log_rule_causes_a_violation(rule: str, says: str) -> None:
     found = explore(World(elections=2, repeats=0, cuts=int(rule == "L7")), Site(rule).moves)
     assert says in found.violation
     assert found.violation
@@ -77,12 +77,12 @@ def test_a_rule_of_the_log_that_is_forgotten_is_missed(rule: str, says: str) -> 
 @pytest.mark.parametrize(
     "clauses", ["TERM", "NOT_A_VOTER", "BLOCK_TERM", "QUORUM", "PREVIOUS CHAIN", "FIRST PREVIOUS CHAIN"]
 )
-def test_a_clause_of_acceptance_that_is_forgotten_is_missed(clauses: str) -> None:
+def test_removing_an_acceptance_clause_causes_a_violation(clauses: str) -> None:
     assert explore(WILD, Site(off=frozenset(clauses.split())).moves).violation
 
 
 @pytest.mark.parametrize("clauses", ["FIRST PREVIOUS", "FIRST CHAIN"])
-def test_what_a_chain_value_binds_is_checked_twice(clauses: str) -> None:
+def test_index_and_predecessor_are_checked_redundantly(clauses: str) -> None:
     """It holds index and predecessor, so either check alone would do; each gives a reason of its own."""
     assert not explore(WILD, Site(off=frozenset(clauses.split())).moves).violation
 
@@ -98,22 +98,22 @@ def test_a_takeover_at_any_moment_leaves_one_history_up_to_the_fork(planned: boo
 
 
 @pytest.mark.chaos
-def test_so_does_one_with_rivals_at_the_second_site() -> None:
+def test_failover_is_safe_with_competing_leaders_at_the_second_site() -> None:
     found = explore(Sites(elections=2), TwoSites().moves)
     assert found.violation == "", "\n".join(found.trace)
 
 
 @pytest.mark.parametrize("clause", ["NOT_ACTIVE", "EPOCH", "BLOCK_EPOCH", "NO_PROOF", "NOT_ORDERED", "TERM"])
-def test_a_clause_that_keeps_sites_apart_is_missed(clause: str) -> None:
+def test_removing_a_site_isolation_clause_causes_a_violation(clause: str) -> None:
     assert explore(Sites(), TwoSites(off=frozenset([clause])).moves).violation
 
 
-def test_a_site_that_passed_the_log_on_adds_nothing() -> None:
+def test_removing_the_no_append_after_handover_rule_causes_a_violation() -> None:
     """Else it could never follow in its own topics, after a switch that lost nothing."""
     assert "never follow" in explore(Sites(), TwoSites(planned=True, off=frozenset([small.PASSES_ON])).moves).violation
 
 
-def test_no_epoch_begins_where_the_log_ran_ahead_of_the_input() -> None:
+def test_no_epoch_starts_while_the_copied_log_is_ahead_of_the_input() -> None:
     """The copier's order prevents it; should a copier not keep it, the clause does."""
     assert not explore(Sites(), TwoSites(ahead=True).moves).violation
     assert explore(Sites(), TwoSites(ahead=True, off=frozenset(["BEFORE_COMMAND"])).moves).violation
@@ -122,19 +122,19 @@ def test_no_epoch_begins_where_the_log_ran_ahead_of_the_input() -> None:
 # -- the transaction sink ---------------------------------------------------------------------
 
 
-def test_plain_readers_see_each_record_once_in_order() -> None:
+def test_output_topic_readers_see_each_record_once_in_order() -> None:
     found = explore(Target(), Sinks().moves)
     assert found.violation == "", "\n".join(found.trace)
     assert found.states > 5_000
 
 
 @pytest.mark.chaos
-def test_they_do_so_for_longer() -> None:
+def test_output_topic_readers_see_each_record_once_in_a_larger_model() -> None:
     assert not explore(Target(begins=5, repeats=2), Sinks().moves).violation
 
 
 @pytest.mark.parametrize("rule", ["T1", "T2", "T3", "T4", "T6"])
-def test_a_rule_of_the_sink_that_is_forgotten_is_missed(rule: str) -> None:
+def test_removing_a_sink_rule_causes_a_violation(rule: str) -> None:
     assert "a plain reader sees" in explore(Target(), Sinks(rule).moves).violation
 
 
@@ -241,7 +241,7 @@ def check(record: small.Record, tip: small.Tip, home: str, copied: bool, wanted:
     ), f"{record} on {tip}"
 
 
-def test_acceptance_decides_in_the_product_as_it_does_in_the_models() -> None:
+def test_product_acceptance_matches_the_models() -> None:
     site = Site()
     for world in (WILD, World(elections=2)):
         explore(world, site.moves)

@@ -13,7 +13,7 @@ from finality.lab.simulation import run
 from finality.lab.simulation.simulated_site import Place, SimulatedSite
 from finality.lab.simulation.workload import Work
 from finality.site.fork.report import Histories, report_of, takeover_of
-from finality.verify import Finding
+from finality.verify import CheckFailure
 from support.command import faults_of
 from support.histories.parted import MemoryPartition
 
@@ -35,13 +35,13 @@ def report(site: SimulatedSite) -> dict[str, Any]:
     return report_of(takeover_of(site.genesis, control.commands), histories)
 
 
-def test_what_a_site_took_alone_was_offered_again_and_a_planned_takeover_leaves_nothing(
+def test_fork_report_has_no_open_records_after_switchover_or_failover(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     judged: list[SimulatedSite] = []
     judge = run.judge
 
-    def look(site: SimulatedSite, work: Work) -> list[Finding]:
+    def look(site: SimulatedSite, work: Work) -> list[CheckFailure]:
         judged.append(site)
         return judge(site, work)
 

@@ -166,11 +166,11 @@ def replay(seed: int, patch: pytest.MonkeyPatch) -> int:
 
 
 @pytest.mark.parametrize("seed", [1, 12, 19, 38, 39, 46])
-def test_every_move_of_a_real_seat_is_one_of_the_model(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_model_allows_every_recorded_transition(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     assert replay(seed, monkeypatch) > 60
 
 
-def test_a_seat_that_does_not_wait_leaves_the_model(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_model_rejects_an_append_while_a_block_is_in_flight(monkeypatch: pytest.MonkeyPatch) -> None:
     """It appends the next block while one is on its way."""
     monkeypatch.setattr(Leadership, "is_idle", property(lambda _: True))
     with pytest.raises(AssertionError, match="the model allows"):

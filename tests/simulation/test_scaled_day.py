@@ -34,6 +34,6 @@ DAYS = [
 
 
 @pytest.mark.parametrize(("name", "day"), DAYS)
-def test_a_day_comes_out_as_the_page_says(name: str, day: int) -> None:
+def test_simulated_day_matches_the_documented_results(name: str, day: int) -> None:
     found = simulate_day(day_of_jobs(day), RULES[name](), SLACK_S)
     assert f"{found.missed:.2f} %, {found.hours:.0f}" == TOLD[name][day]

@@ -13,7 +13,7 @@ from finality.lab.simulation.failures.plan import KINDS, Fault
 from finality.lab.simulation.run import run_seed
 from finality.lab.simulation.scheduler import World
 from finality.lab.simulation.seeds import Case, Report, Summary, add_to_corpus, read_corpus, run_cases
-from finality.verify import Finding
+from finality.verify import CheckFailure
 from simulation.mutants import AGEING, CORPUS, MUTANTS, Mutant, hunt
 from support.command import faults_of, finality
 
@@ -42,19 +42,19 @@ def run_all(cases: list[Case]) -> Summary:
     return summary
 
 
-def test_no_seed_breaks_anything_and_every_named_step_is_taken() -> None:
+def test_all_seeds_pass_and_cover_every_step_and_fault() -> None:
     summary = run_all([Case(seed) for seed in range(SEEDS)])
     assert summary.missed == []
     assert "rerun.started" in summary.steps
     assert [kind for kind in KINDS if f"fault.{kind}" not in summary.steps] == []
 
 
-def test_what_failed_once_holds_now() -> None:
+def test_regression_corpus_passes() -> None:
     run_all(read_corpus(CORPUS))
 
 
 @pytest.mark.parametrize("seed", [2, 8])
-def test_a_log_that_lost_its_end_stops_everybody_who_had_read_it(seed: int) -> None:
+def test_log_truncation_violates_no_invariant(seed: int) -> None:
     outcome = run_seed(seed, ("truncate",))
     assert outcome.steps["fault.truncate"] > 0
     assert outcome.findings == []
@@ -88,34 +88,34 @@ def test_a_seed_runs_on_one_core_and_leaves_the_caller_its_cores(monkeypatch) ->
     assert os.sched_getaffinity(0) == allowed
 
 
-def test_a_fault_that_is_left_out_does_not_move_the_others() -> None:
+def test_omitting_a_fault_leaves_the_others_unchanged() -> None:
     drawn = run_seed(8).faults
     assert len(drawn) > 3
     assert run_seed(8, keep=(0, 2)).faults == [drawn[0], drawn[2]]
 
 
-def test_a_corpus_keeps_what_failed_with_the_faults_that_suffice(tmp_path: Path) -> None:
+def test_corpus_stores_each_failure_once_with_its_minimal_faults(tmp_path: Path) -> None:
     path = tmp_path / "corpus.ndjson"
     [report] = run_cases([Case(3, faults=(Fault(1.0, "pause", "r1", 2.0), Fault(2.0, "crash", "i1", 1.0)))])
-    broken = report._replace(outcome=report.outcome._replace(findings=[Finding("LOST", "a job")]), kept=(1,))
+    broken = report._replace(outcome=report.outcome._replace(findings=[CheckFailure("LOST", "a job")]), kept=(1,))
     for _ in range(2):
         add_to_corpus(path, [broken])
     assert read_corpus(path) == [Case(3, faults=(Fault(2.0, "crash", "i1", 1.0),), found="LOST a job ")]
 
 
 @pytest.mark.parametrize("name", QUICK)
-def test_a_slip_in_the_product_is_noticed(name: str) -> None:
+def test_selected_mutants_are_detected(name: str) -> None:
     [mutant] = [mutant for mutant in MUTANTS if mutant.name == name]
     assert hunt(mutant, 200, processes=1).seed >= 0  # A second process would run seeds that are not needed.
 
 
 @pytest.mark.chaos
 @pytest.mark.parametrize("mutant", MUTANTS, ids=lambda mutant: mutant.name)
-def test_every_slip_is_noticed(mutant: Mutant) -> None:
+def test_every_mutant_is_detected(mutant: Mutant) -> None:
     assert hunt(mutant).seed >= 0
 
 
-def test_the_command_says_what_it_saw(tmp_path: Path) -> None:
+def test_simulate_command_prints_a_json_summary(tmp_path: Path) -> None:
     done = finality("simulate", "--seeds", 2, "--json", folder=tmp_path)
     assert done.code == 0, done.err
     assert faults_of("simulate", done.document) == []

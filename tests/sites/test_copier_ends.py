@@ -15,7 +15,7 @@ from support.waiting import until
 TAKE_OVER = encode({"epoch": 2, "generation": 1, "number": 0, "op": "epoch", "site": "dr"})
 
 
-def test_a_planned_takeover_is_the_last_thing_that_is_copied(sites: Callable[..., SiteCase]) -> None:
+def test_copier_exits_after_copying_the_switchover(sites: Callable[..., SiteCase]) -> None:
     here = sites(log_time="events")
     work = Workload(borg_rows(100))
     here.launch("reconciler", "--lease-ms", "1000")
@@ -25,16 +25,16 @@ def test_a_planned_takeover_is_the_last_thing_that_is_copied(sites: Callable[...
     until(lambda: here.compare("log", 0).places[1] > 1, lambda: f"the log; {copier}")
     assert copier.code is None, "the other partition is still to be copied"
     here.write_input(1, TAKE_OVER, ((KIND, COMMAND),))
-    copier.ends(5)
-    assert "the target site is now active" in copier.said
+    copier.assert_exits(5)
+    assert "the target site is now active" in copier.output
     assert here.differences() == [], "what was said before the takeover is there, its own entry too"
     here.write_input(0, b"too late", ((KIND, COMMAND),))
     before = end_offsets(here.dr.kafka, here.dr.names.topic("input"))
-    here.copier().ends(5)
+    here.copier().assert_exits(5)
     assert end_offsets(here.dr.kafka, here.dr.names.topic("input")) == before
 
 
-def test_a_forced_takeover_ends_the_copy_at_once(sites: Callable[..., SiteCase]) -> None:
+def test_forced_failover_stops_the_copier_immediately(sites: Callable[..., SiteCase]) -> None:
     here = sites(log_time="events")
     copier = here.copier()
     copier.wait_for_line("ready")
@@ -44,5 +44,5 @@ def test_a_forced_takeover_ends_the_copy_at_once(sites: Callable[..., SiteCase])
         appender.append(partition, None, TAKE_OVER, ((KIND, COMMAND),))
     until(lambda: appender.flush(1.0) == 0, "the command")
     appender.close()
-    copier.ends(5)
-    assert "the target site is now active" in copier.said
+    copier.assert_exits(5)
+    assert "the target site is now active" in copier.output

@@ -15,13 +15,13 @@ from support.waiting import until
 
 
 @pytest.mark.parametrize("step", ["copy.submit:3", "copy.submitted:4", "copy.landed:5"])
-def test_what_a_killed_copier_left_is_completed(sites: Callable[..., SiteCase], step: str) -> None:
+def test_new_copier_completes_the_copy_after_a_kill(sites: Callable[..., SiteCase], step: str) -> None:
     here = sites()
     work = Workload(borg_rows(300))
     here.launch("reconciler", "--lease-ms", "1000")
     load = here.feed_load(work, each=20)
     killed = here.copier("--at", f"{step}:kill")
-    killed.ends(-signal.SIGKILL, meanwhile=load.step)
+    killed.assert_exits(-signal.SIGKILL, meanwhile=load.step)
     here.copier()
     here.await_outcomes(work, load)
     here.judge(work)
@@ -30,7 +30,7 @@ def test_what_a_killed_copier_left_is_completed(sites: Callable[..., SiteCase], 
     print(f"{step}: copies that lie there twice {repeats}")
 
 
-def test_a_copier_that_wakes_up_beside_another_repeats_and_changes_nothing(sites: Callable[..., SiteCase]) -> None:
+def test_resumed_copier_beside_another_leaves_the_copy_correct(sites: Callable[..., SiteCase]) -> None:
     here = sites()
     work = Workload(borg_rows(300))
     here.launch("reconciler", "--lease-ms", "1000")
@@ -56,7 +56,7 @@ def test_a_copier_that_wakes_up_beside_another_repeats_and_changes_nothing(sites
 
 @pytest.mark.parametrize("away_s", [5.0, pytest.param(60.0, marks=pytest.mark.chaos)])
 @pytest.mark.parametrize("site", ["primary", "dr"])
-def test_a_cluster_that_goes_and_comes_back_costs_nothing_but_time(
+def test_copier_survives_an_outage_of_either_cluster(
     sites: Callable[..., SiteCase], stack1: Stack, site: str, away_s: float
 ) -> None:
     here = sites()
@@ -81,9 +81,7 @@ def test_a_cluster_that_goes_and_comes_back_costs_nothing_but_time(
 
 
 @pytest.mark.chaos
-def test_each_of_three_brokers_dies_while_it_is_copied_from(
-    large_sites: Callable[..., SiteCase], stack3: Stack
-) -> None:
+def test_copier_survives_the_loss_of_each_source_broker(large_sites: Callable[..., SiteCase], stack3: Stack) -> None:
     here = large_sites()
     work = Workload(borg_rows(400))
     here.launch("reconciler", "--lease-ms", "1000")

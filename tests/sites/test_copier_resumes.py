@@ -10,7 +10,7 @@ from support.cases.workload import Workload, borg_rows
 from support.waiting import until
 
 
-def test_a_copier_goes_on_though_the_beginning_of_the_copy_is_gone(sites: Callable[..., SiteCase]) -> None:
+def test_copier_resumes_after_the_head_of_the_copy_expires(sites: Callable[..., SiteCase]) -> None:
     here = sites(digest_every=50)
     work = Workload(borg_rows(400))
     load = here.feed_load(work, each=4)

@@ -49,11 +49,11 @@ def accepted(here: SiteCase, site: OpenSite) -> list[bytes]:
 
 def stops(copier: Running, name: str) -> None:
     """It ends as an integrity fault, in one line that has the name."""
-    copier.ends(4)
-    assert copier.said.splitlines()[-1].startswith(name), copier
+    copier.assert_exits(4)
+    assert copier.output.splitlines()[-1].startswith(name), copier
 
 
-def test_what_the_two_sites_must_agree_on_is_compared_before_anything_is_copied(
+def test_mismatched_topic_settings_stop_the_copier_at_startup(
     sites: Callable[..., SiteCase],
 ) -> None:
     here = sites(log_time="events")
@@ -64,7 +64,7 @@ def test_what_the_two_sites_must_agree_on_is_compared_before_anything_is_copied(
         configure(site, kind, name, wrong)
         copier = here.copier()
         stops(copier, "SETTINGS_DIFFER")
-        assert name in copier.said
+        assert name in copier.output
         configure(site, kind, name, right)
     admin = open_admin(here.site.kafka, "test")
     topic = here.site.names.topic("input")
@@ -72,7 +72,7 @@ def test_what_the_two_sites_must_agree_on_is_compared_before_anything_is_copied(
     settled(here)  # Kafka cannot remove the added partition, and nothing uses it.
 
 
-def test_a_record_that_the_other_site_does_not_take_stops_the_copy(sites: Callable[..., SiteCase]) -> None:
+def test_record_rejected_by_the_target_site_stops_the_copier(sites: Callable[..., SiteCase]) -> None:
     here = sites(log_time="events")
     copier = settled(here)
     configure(here.dr, "input", "max.message.bytes", "2000")
@@ -86,7 +86,7 @@ def test_a_record_that_the_other_site_does_not_take_stops_the_copy(sites: Callab
     assert copy == source[: len(copy)]
 
 
-def test_records_that_retention_took_before_they_were_copied_are_named(sites: Callable[..., SiteCase]) -> None:
+def test_records_expired_before_copying_stop_the_copier(sites: Callable[..., SiteCase]) -> None:
     here = sites(log_time="events")
     settled(here).stop()
     for number in range(10):
@@ -98,7 +98,7 @@ def test_records_that_retention_took_before_they_were_copied_are_named(sites: Ca
 
 
 @pytest.mark.parametrize("running", [True, False], ids=["while it runs", "while it was away"])
-def test_a_topic_that_was_made_anew_is_not_copied(sites: Callable[..., SiteCase], running: bool) -> None:
+def test_recreated_source_topic_stops_the_copier(sites: Callable[..., SiteCase], running: bool) -> None:
     here = sites(log_time="events")
     copier = settled(here)
     if not running:
@@ -110,16 +110,16 @@ def test_a_topic_that_was_made_anew_is_not_copied(sites: Callable[..., SiteCase]
     plan = NewTopic(topic, 2, 1, config={"cleanup.policy": "delete"})
     until(lambda: admin.create_topics([plan])[topic].exception(60) is None, "the topic to come again")
     if running:
-        copier.ends(4)
-        assert "TOPIC_RECREATED" in copier.said or "LOG_SHRUNK" in copier.said, copier
+        copier.assert_exits(4)
+        assert "TOPIC_RECREATED" in copier.output or "LOG_SHRUNK" in copier.output, copier
         return
     assert here.finality("setup", "apply", "--partitions", "2", "--log-time", "events").code is None
     again = here.copier()
-    again.ends(4)
-    assert any(name in again.said for name in ("SETTINGS_DIFFER", "SOURCE_DIFFERS", "LOG_SHRUNK")), again
+    again.assert_exits(4)
+    assert any(name in again.output for name in ("SETTINGS_DIFFER", "SOURCE_DIFFERS", "LOG_SHRUNK")), again
 
 
-def test_a_record_that_somebody_else_writes_into_the_copy_is_named(sites: Callable[..., SiteCase]) -> None:
+def test_foreign_record_in_the_copy_stops_the_copier(sites: Callable[..., SiteCase]) -> None:
     here = sites(log_time="events")
     copier = settled(here)
     copier.signal(signal.SIGSTOP)  # it must find both records: alone, the forged one says that the source lost records
@@ -128,10 +128,10 @@ def test_a_record_that_somebody_else_writes_into_the_copy_is_named(sites: Callab
     here.write_input(1, b"what the source says", ((KIND, COMMAND),))
     copier.signal(signal.SIGCONT)
     stops(copier, "COPY_DIFFERS")
-    assert "input partition 1 at dr" in copier.said
+    assert "input partition 1 at dr" in copier.output
 
 
-def test_odd_records_arrive_as_they_are(sites: Callable[..., SiteCase]) -> None:
+def test_unusual_keys_values_and_headers_are_copied_unchanged(sites: Callable[..., SiteCase]) -> None:
     here = sites(log_time="events")
     settled(here)
     headers = (("b", b"1"), (KIND, COMMAND), ("a", None), ("b", b""), ("ü", b"\x00\xff"))

@@ -73,7 +73,7 @@ def write_copy(here: SiteCase, spoil: Mapping[tuple[str, int], Spoil]) -> None:
         appender.close()
 
 
-def test_what_was_done_to_the_copied_log_is_named(sites: Callable[..., SiteCase]) -> None:
+def test_verify_classifies_tampering_with_the_copied_log(sites: Callable[..., SiteCase]) -> None:
     here = sites(partitions=4)
     settled(here)
     write_copy(here, {("log", 0): flipped, ("log", 1): lost, ("log", 2): swapped, ("log", 3): repeated})
@@ -87,7 +87,7 @@ def test_what_was_done_to_the_copied_log_is_named(sites: Callable[..., SiteCase]
     assert all(row["reads"] <= 12 for row in verdicts), verdicts
 
 
-def test_a_standby_tells_changed_events_from_a_wrong_fold(sites: Callable[..., SiteCase]) -> None:
+def test_standby_distinguishes_changed_input_from_a_fold_fault(sites: Callable[..., SiteCase]) -> None:
     """The log's copy is sound; only one event of the copied input was changed."""
     here = sites(partitions=2)
     settled(here)
@@ -107,4 +107,4 @@ def test_a_standby_tells_changed_events_from_a_wrong_fold(sites: Callable[..., S
     assert spoiled["difference"]["class"] == "INPUT"
     assert finality("--config", here.config, "verify", "--against", "dr", folder=here.folder).code == 0
     standby.wait_for_line("QUARANTINED: dr partition 1")
-    assert "(INPUT)" in standby.said
+    assert "(INPUT)" in standby.output

@@ -20,7 +20,7 @@ def plain(here: SiteCase, site: str, topic: str, partition: int) -> list[OutputR
     return read_output_topic(handle.kafka.servers, handle.names.topic(topic), partition)
 
 
-def test_a_foreign_consumer_moves_to_the_other_site_without_a_gap_or_a_repeat(sites: Callable[..., SiteCase]) -> None:
+def test_external_consumer_switches_sites_without_gaps_or_duplicates(sites: Callable[..., SiteCase]) -> None:
     here = sites()
     work = Workload(borg_rows(300))
     here.launch("reconciler", "--lease-ms", "1000")

@@ -39,8 +39,8 @@ def one_order(here: SiteCase, target: ActionTarget, knows_keys: bool) -> None:
         here.launch("projector", "--site", site)
     here.copier()
     here.launch("ingest")
-    here.finality("contracts", "apply", str(here.folder / "contract.yaml")).ends(0)
-    here.finality("replay", "--source", "canonical", str(here.folder / "failed.ndjson")).ends(0)
+    here.finality("contracts", "apply", str(here.folder / "contract.yaml")).assert_exits(0)
+    here.finality("replay", "--source", "canonical", str(here.folder / "failed.ndjson")).assert_exits(0)
 
 
 def has_passed_all(site: OpenSite) -> bool:
@@ -66,7 +66,7 @@ def has_passed_all(site: OpenSite) -> bool:
         ("told", False, "dr", "done", 1),
     ],
 )
-def test_an_order_has_its_effect_once_at_most(
+def test_action_request_takes_effect_at_most_once(
     sites: Callable[..., SiteCase], step: str, knows_keys: bool, goes_on: str, state: str, requests: int
 ) -> None:
     here = sites(sources=("canonical",))
@@ -77,7 +77,7 @@ def test_an_order_has_its_effect_once_at_most(
 
     with closing(ActionTarget()) as target:
         one_order(here, target, knows_keys)
-        here.launch("executor", "--at", f"order.{step}:1:kill").ends(-signal.SIGKILL)
+        here.launch("executor", "--at", f"order.{step}:1:kill").assert_exits(-signal.SIGKILL)
         if goes_on == "dr":
             here.take_over("--planned")
         following = here.launch("executor", "--site", goes_on)

@@ -9,7 +9,7 @@ from support.cases.workload import Workload, borg_rows
 from support.waiting import until
 
 
-def test_a_standby_that_does_not_run_holds_the_version_back(sites: Callable[..., SiteCase]) -> None:
+def test_stopped_standby_blocks_a_fold_version_change(sites: Callable[..., SiteCase]) -> None:
     here = sites(partitions=1, fold_version=2)
 
     def told(code: int, words: str) -> Callable[[], bool]:
@@ -18,7 +18,7 @@ def test_a_standby_that_does_not_run_holds_the_version_back(sites: Callable[...,
         def ended() -> bool:
             command = here.finality("site", "fold", "3")
             until(lambda: command.code is not None, lambda: f"the end of {command}")
-            return command.code == code and words in command.said
+            return command.code == code and words in command.output
 
         return ended
 

@@ -15,7 +15,7 @@ from support.waiting import until
 
 
 @pytest.mark.chaos
-def test_what_mirror_maker_copies_is_proved_all_the_same(sites: Callable[..., SiteCase]) -> None:
+def test_copy_made_by_mirror_maker_verifies(sites: Callable[..., SiteCase]) -> None:
     here = sites(fed_by="mirror")
     work = Workload(borg_rows(300))
     here.launch("reconciler", "--lease-ms", "1000")
@@ -25,7 +25,7 @@ def test_what_mirror_maker_copies_is_proved_all_the_same(sites: Callable[..., Si
     mirror = mirror_maker(here.folder, here.site.kafka.servers, here.dr.kafka.servers, here.namespace)
     try:
         here.await_outcomes(work, load)
-        until(lambda: here.compare("log", 0).places[1] > 1, lambda: f"the first copies; {mirror}", patience_s=180)
+        until(lambda: here.compare("log", 0).places[1] > 1, lambda: f"the first copies; {mirror}", timeout_s=180)
         assert standby.code is None, f"{standby} gave up"
         first.kill()
         here.judge(work)

@@ -15,7 +15,7 @@ from support.waiting import until
 DAY_NS = 86_400 * 10**9
 
 
-def test_readers_that_are_away_are_reported_after_half_of_the_retention(sites, monkeypatch):
+def test_stopped_readers_are_reported_after_half_of_the_retention(sites, monkeypatch):
     here = sites(partitions=1)
     work = Workload(borg_rows(20))
     load = here.raw_load(work, each=10)

@@ -57,7 +57,7 @@ def holds_the_rest(here: SiteCase, site: OpenSite, partition: int) -> bool:
     return True
 
 
-def test_an_empty_site_begins_with_the_verified_state_of_the_other(sites: Callable[..., SiteCase]) -> None:
+def test_empty_site_is_seeded_from_the_verified_state_of_the_other(sites: Callable[..., SiteCase]) -> None:
     here = sites(digest_every=50)
     work = Workload(borg_rows(400))
     standby = here.launch("reconciler", "--site", "dr", "--flush-ms", "0")
@@ -65,9 +65,9 @@ def test_an_empty_site_begins_with_the_verified_state_of_the_other(sites: Callab
     standby.wait_for_line("waiting: partition 0 of site dr is still empty", load.step)
     copier = here.copier()
     copier.wait_for_line("ready", load.step)
-    assert copier.said.count("dr starts from its verified state") == len(PARTITIONS)
+    assert copier.output.count("dr starts from its verified state") == len(PARTITIONS)
     standby.wait_for_line("recovered 2 partitions", load.step)
-    assert "2 from the state" in standby.said
+    assert "2 from the state" in standby.output
     with closing(read_runs(here.dr, 0)) as runs:  # Otherwise a takeover would report earlier runs as missed.
         until(lambda: runs.step() or runs.blind_until, "the schedule check to notice that earlier input is missing")
     here.write_input(0, b"\xff", ((KIND, REJECTED), (CAUSE, b"BROKEN")))
@@ -77,7 +77,7 @@ def test_an_empty_site_begins_with_the_verified_state_of_the_other(sites: Callab
     here.judge(work)
     again = here.copier()
     again.wait_for_line("ready")
-    assert "starts from" not in again.said, "a site begins once"
+    assert "starts from" not in again.output, "a site begins once"
     await_equal(here, again)
     done = finality("--config", here.config, "verify", "--against", "dr", "--json", folder=here.folder)
     assert done.code == 0, done.err
@@ -98,17 +98,17 @@ def test_an_empty_site_begins_with_the_verified_state_of_the_other(sites: Callab
     here.corrupt_state(0, "lost", here.dr)
     here.copier().wait_for_line("ready")  # it needs the marker only
     refused = here.launch("reconciler", "--site", "dr")
-    refused.ends(4)
-    assert "DIGEST_DIFFERS" in refused.said
+    refused.assert_exits(4)
+    assert "DIGEST_DIFFERS" in refused.output
 
 
 @pytest.mark.parametrize("step", ["seed.log:1", pytest.param("seed.state:2", marks=pytest.mark.chaos)])
-def test_a_beginning_that_was_cut_off_is_made_again(sites: Callable[..., SiteCase], step: str) -> None:
+def test_interrupted_seeding_restarts(sites: Callable[..., SiteCase], step: str) -> None:
     here = sites(digest_every=50)
     work = Workload(borg_rows(400))
     load, _ = aged(here, work)
     killed = here.copier("--at", f"{step}:kill")
-    killed.ends(-signal.SIGKILL, load.step)
+    killed.assert_exits(-signal.SIGKILL, load.step)
     first = here.copier()
     second = here.copier()
     for copier in (first, second):
@@ -119,15 +119,15 @@ def test_a_beginning_that_was_cut_off_is_made_again(sites: Callable[..., SiteCas
     await_equal(here, here.copier())
 
 
-def test_no_site_begins_with_a_state_that_was_changed(sites: Callable[..., SiteCase]) -> None:
+def test_seeding_rejects_a_corrupted_state(sites: Callable[..., SiteCase]) -> None:
     here = sites(digest_every=50)
     work = Workload(borg_rows(400))
     _, leader = aged(here, work)
     leader.stop()
     here.corrupt_state(0, "flipped")
     refused = here.copier()
-    refused.ends(4)
-    assert "RETENTION_OVERTOOK" in refused.said
-    assert "does not cover" in refused.said
+    refused.assert_exits(4)
+    assert "RETENTION_OVERTOOK" in refused.output
+    assert "does not cover" in refused.output
     for kind in ("input", "log", "state"):
         assert end_offsets(here.dr.kafka, here.dr.names.topic(kind), (0,)) == {0: 0}, "nothing was written"

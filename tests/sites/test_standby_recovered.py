@@ -10,7 +10,7 @@ from support.cases.workload import Workload, borg_rows
 from support.waiting import until
 
 
-def test_a_standby_goes_on_from_its_own_state(sites: Callable[..., SiteCase]) -> None:
+def test_standby_recovers_from_its_own_saved_state(sites: Callable[..., SiteCase]) -> None:
     here = sites(digest_every=50)
     work = Workload(borg_rows(400))
     load = here.feed_load(work, each=4)
@@ -27,7 +27,7 @@ def test_a_standby_goes_on_from_its_own_state(sites: Callable[..., SiteCase]) ->
         delete_records(here.dr, "input", partition, marker.offset)
     again = here.launch(*words)
     again.wait_for_line("recovered 2 partitions", load.step)
-    assert "2 from the state" in again.said
+    assert "2 from the state" in again.output
     load.each = 50
     here.await_outcomes(work, load)
     here.judge(work)

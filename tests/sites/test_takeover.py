@@ -35,7 +35,9 @@ def running(here: SiteCase, work: Workload) -> tuple[Load, list[Running]]:
     return load, near
 
 
-def test_a_site_is_lost_with_its_brokers_and_comes_back(sites: Callable[..., SiteCase], stack1: Stack) -> None:
+def test_failover_after_broker_loss_recovers_events_when_they_return(
+    sites: Callable[..., SiteCase], stack1: Stack
+) -> None:
     here = sites()
     work = Workload(borg_rows(300))
     load, near = running(here, work)
@@ -55,10 +57,10 @@ def test_a_site_is_lost_with_its_brokers_and_comes_back(sites: Callable[..., Sit
     load.finish()
     here.flush()
     here.verify_site(here.dr, work)
-    here.finality("site", "fork").ends(0)
+    here.finality("site", "fork").assert_exits(0)
 
 
-def test_a_site_that_goes_on_after_it_was_replaced_ends_and_nothing_of_it_counts(
+def test_replaced_site_that_keeps_running_is_fenced_and_ignored(
     sites: Callable[..., SiteCase],
 ) -> None:
     here = sites()
@@ -69,21 +71,21 @@ def test_a_site_that_goes_on_after_it_was_replaced_ends_and_nothing_of_it_counts
     frozen.signal(signal.SIGSTOP)
     told = here.take_over("--forced", "--accept-fork")
     assert told["debts"] == []
-    near[1].ends(5, meanwhile=load.step)
-    here.launch("ingest").ends(5)
+    near[1].assert_exits(5, meanwhile=load.step)
+    here.launch("ingest").assert_exits(5)
     here.finality("run", "ingest", "--from", "primary", "--site", "dr")
     frozen.signal(signal.SIGCONT)
     load.finish()
     here.flush()
     here.verify_site(here.dr, work)
     fork = here.finality("site", "fork")
-    fork.ends(0)
+    fork.assert_exits(0)
     (row,) = takeovers_of(load_context(str(here.config)), 5)
     assert [row[name] for name in ("epoch", "old", "new", "planned", "owed")] == [2, "primary", "dr", False, 0]
     assert row["not_copied"] is not None, row["trouble"]
     status = here.finality("site", "status", "--json")
     until(lambda: status.code is not None, "the status")
-    first, second = json.loads(status.said[status.said.index("{") : status.said.rindex("}") + 1])["sites"]
+    first, second = json.loads(status.output[status.output.index("{") : status.output.rindex("}") + 1])["sites"]
     assert first["role"] == "archive"
     assert second["role"] == "active"
     assert second["epoch"] == 2
@@ -110,17 +112,17 @@ def test_a_replaced_site_is_an_archive_even_if_it_certified_the_failover(sites: 
     assert ["failback --prepare" in debt["why"] for debt in first["debts"]] == [True]
 
 
-def test_a_takeover_that_is_killed_again_and_again_goes_on(sites: Callable[..., SiteCase]) -> None:
+def test_repeatedly_killed_switchover_resumes_and_completes(sites: Callable[..., SiteCase]) -> None:
     here = sites()
     work = Workload(borg_rows(300))
     load, _ = running(here, work)
     for last_word in ("dr is taking over", "certified", "copied"):
         tool = here.finality("site", "takeover", "--planned", "--to", "dr")
-        until(lambda tool=tool, word=last_word: word in tool.said or tool.code is not None, last_word, load.step)
+        until(lambda tool=tool, word=last_word: word in tool.output or tool.code is not None, last_word, load.step)
         tool.kill()
     rivals = [here.finality("site", "takeover", "--planned", "--to", "dr") for _ in range(2)]
     for rival in rivals:
-        rival.ends(0, meanwhile=load.step)
+        rival.assert_exits(0, meanwhile=load.step)
     here.finality("run", "ingest", "--from", "primary", "--site", "dr")
     load.finish()
     here.flush()
@@ -128,7 +130,7 @@ def test_a_takeover_that_is_killed_again_and_again_goes_on(sites: Callable[..., 
     assert {read_control(site.kafka, site.names).last for site in (here.site, here.dr)} == {(2, 0)}
 
 
-def test_a_planned_takeover_and_back_in_the_same_topics(sites: Callable[..., SiteCase]) -> None:
+def test_switchover_and_back_reuses_the_same_topics(sites: Callable[..., SiteCase]) -> None:
     here = sites()
     work = Workload(borg_rows(300))
     load, near = running(here, work)
@@ -136,13 +138,13 @@ def test_a_planned_takeover_and_back_in_the_same_topics(sites: Callable[..., Sit
     assert told["kind"] == "planned"
     assert told["to"] == "dr"
     assert told["epoch"] == 2
-    near[1].ends(5, meanwhile=load.step)
+    near[1].assert_exits(5, meanwhile=load.step)
     here.write_input(0, b'{"at":"1"}', ((KIND, TICK),))  # behind its end: it counts for nobody, also when read later
     here.finality("run", "ingest", "--from", "primary", "--site", "dr")
     here.finality("run", "copier", "--from", "dr", "--site", "primary")
     load.step(len(work.rows) // 3)
     back = here.finality("site", "failback", "--wait", "240")
-    back.ends(0, meanwhile=load.step)
+    back.assert_exits(0, meanwhile=load.step)
     here.finality("run", "ingest")
     load.finish()
     here.flush()
@@ -157,7 +159,7 @@ def test_a_planned_takeover_and_back_in_the_same_topics(sites: Callable[..., Sit
     until(follows, "the copy in the first direction again")
 
 
-def test_after_a_fork_the_first_site_goes_on_in_new_topics(sites: Callable[..., SiteCase]) -> None:
+def test_failback_after_a_fork_uses_a_new_topic_generation(sites: Callable[..., SiteCase]) -> None:
     here = sites()
     work = Workload(borg_rows(300))
     load, near = running(here, work)
@@ -173,7 +175,7 @@ def test_after_a_fork_the_first_site_goes_on_in_new_topics(sites: Callable[..., 
     back.wait_for_line("  start: finality run copier", meanwhile=load.step)
     here.finality("run", "copier", "--from", "dr", "--site", "primary")
     here.launch("reconciler", "--lease-ms", "1000")
-    back.ends(0, meanwhile=load.step)
+    back.assert_exits(0, meanwhile=load.step)
     here.finality("run", "ingest")
     load.finish()
     here.flush()

@@ -53,7 +53,7 @@ def send(servers: str, topic: str, jobs: list[str]) -> None:
 
 
 @pytest.mark.parametrize("kind", ["planned", "forced"])
-def test_producers_and_readers_move(sites: Callable[..., SiteCase], kind: str) -> None:
+def test_producers_and_consumers_switch_sites_without_loss(sites: Callable[..., SiteCase], kind: str) -> None:
     here = sites(sources=("canonical",))
     first = here.site
     second = here.dr

@@ -8,7 +8,7 @@ from support.cases.site_case import SiteCase
 from support.cases.workload import Workload, borg_rows
 
 
-def test_it_takes_over_when_the_site_is_gone_and_its_witness_agrees(sites: Callable[..., SiteCase]) -> None:
+def test_watcher_fails_over_when_the_site_is_down_and_the_witness_agrees(sites: Callable[..., SiteCase]) -> None:
     here = sites()
     work = Workload(borg_rows(300))
     near = [here.launch("reconciler", "--lease-ms", "1000"), here.launch("ingest")]
@@ -30,7 +30,7 @@ def test_it_takes_over_when_the_site_is_gone_and_its_witness_agrees(sites: Calla
     watcher.wait_for_line("no failover: the witness test -e")
     assert not fenced.exists()
     word.touch()
-    watcher.ends(0)
+    watcher.assert_exits(0)
     assert fenced.exists()
     load.finish()
     here.flush()

@@ -80,7 +80,7 @@ def shown(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shown]:
         terminal.close()
 
 
-def test_every_outcome_is_the_known_truth(shown: Shown) -> None:
+def test_demo_gives_the_known_outcomes(shown: Shown) -> None:
     figures = shown.figures
     assert faults_of("demo", figures) == []
     assert figures["events_in"] == 158_120
@@ -94,12 +94,12 @@ def test_every_outcome_is_the_known_truth(shown: Shown) -> None:
     assert 0 < figures["seconds_to_first_outcome"] < figures["seconds_total"]
 
 
-def test_what_the_screen_shows_is_as_recorded(shown: Shown) -> None:
+def test_terminal_output_matches_the_golden_file(shown: Shown) -> None:
     golden, seen = golden_and_actual("demo", shown.terminal.output)
     assert golden == seen
 
 
-def test_the_commands_that_it_names_work(shown: Shown) -> None:
+def test_suggested_commands_work(shown: Shown) -> None:
     code, said = shown.follow("jobs show")
     golden, seen = golden_and_actual("proof", said)
     assert code == 0
@@ -113,17 +113,17 @@ def test_the_commands_that_it_names_work(shown: Shown) -> None:
     assert "33 records sent to canonical" in said, said
 
 
-def test_the_dashboard_that_it_names_opens(shown: Shown, tmp_path: Path) -> None:
+def test_suggested_dashboard_opens(shown: Shown, tmp_path: Path) -> None:
     api = finality(tmp_path / "api.log", shown.context, "run", "api", "--listen", "127.0.0.1:0")
     try:
-        found = until(lambda: re.search(r"listens at (http://[0-9.:]+)", api.said), lambda: f"the address of {api}")
+        found = until(lambda: re.search(r"listens at (http://[0-9.:]+)", api.output), lambda: f"the address of {api}")
         with urlopen(found[1], timeout=120) as page:
             assert b"Finality" in page.read()
     finally:
         api.stop()
 
 
-def test_it_ends_on_a_dashboard_with_a_failure_and_a_missed_run(shown: Shown) -> None:
+def test_final_dashboard_shows_a_failure_and_a_missed_run(shown: Shown) -> None:
     """The history was imported, so this also shows that only the latest run decides whether a series is failing."""
     url = re.search(r"Open the dashboard:\s+(http://[0-9.:]+)", shown.terminal.output)[1]
 
@@ -148,7 +148,7 @@ def test_it_ends_on_a_dashboard_with_a_failure_and_a_missed_run(shown: Shown) ->
     until(lambda: ["billing-export", "warehouse-load"] in incidents(), lambda: f"the incident among {incidents()}")
 
 
-def test_enter_ends_it_and_nothing_stays(shown: Shown) -> None:
+def test_enter_stops_the_demo_and_removes_its_processes_and_files(shown: Shown) -> None:
     """Last in this file."""
     home = shown.context.parent
     started = [process.pid for process in recorded(home)]

@@ -50,7 +50,7 @@ def one_event_short(folder: Path) -> Path:
 
 
 @pytest.mark.chaos
-def test_two_at_once_do_not_meet_and_one_with_an_event_missing_fails(tmp_path: Path) -> None:
+def test_concurrent_demos_are_isolated_and_a_missing_event_fails_one(tmp_path: Path) -> None:
     folder = tmp_path / "my projects"
     (folder / ".finality").mkdir(parents=True)
     (folder / ".finality" / "cache").symlink_to(warm_cache())  # looked at when the home cannot be written
@@ -118,7 +118,7 @@ def interrupted_at(folder: Path, line: str, number: signal.Signals) -> None:
     ("line", "number"),
     [("starting 1 broker", signal.SIGINT), ("every partition has processed", signal.SIGKILL)],
 )
-def test_whoever_ends_it_leaves_nothing_behind(line: str, number: signal.Signals, tmp_path: Path) -> None:
+def test_termination_by_signal_leaves_nothing_behind(line: str, number: signal.Signals, tmp_path: Path) -> None:
     interrupted_at(tmp_path, line, number)
 
 

@@ -21,7 +21,7 @@ from finality.lab.stack.stack_folder import alone
 from finality.lab.stack.stack_plan import read_plan, write_plan
 from finality.lab.stack.status import survey
 from finality.settings import load_context
-from support.servers.stack_case import PATIENCE_S, Folder, alive, folder, warm_cache
+from support.servers.stack_case import TIMEOUT_S, Folder, alive, folder, warm_cache
 
 __all__ = ["folder"]
 
@@ -30,7 +30,7 @@ def brokers_at(bootstrap: str) -> int:
     return len(AdminClient({"bootstrap.servers": bootstrap}).list_topics(timeout=60).brokers)
 
 
-def test_up_gives_two_sites_that_answer_and_down_ends_them(folder: Folder) -> None:
+def test_up_starts_two_reachable_sites_and_down_stops_them(folder: Folder) -> None:
     folder.run("up", "--voters", "2", "--timeout", "150")
 
     context = load_context(str(folder.stacks / "current.toml"))
@@ -62,20 +62,20 @@ def test_up_gives_two_sites_that_answer_and_down_ends_them(folder: Folder) -> No
     folder.run("down")
 
 
-def test_a_stack_that_was_stopped_comes_back_with_its_data(folder: Folder) -> None:
-    first = Stack.start(folder.stacks, with_dr=False, deadline_s=PATIENCE_S)
+def test_stopped_stack_restarts_with_its_data(folder: Folder) -> None:
+    first = Stack.start(folder.stacks, with_dr=False, deadline_s=TIMEOUT_S)
     redis.Redis.from_url(first.redis_url).set("kept", "yes")
     cluster = AdminClient({"bootstrap.servers": first.primary.bootstrap}).list_topics(timeout=60).cluster_id
     first.stop_all()
 
-    second = Stack.start(folder.stacks, with_dr=False, deadline_s=PATIENCE_S)
+    second = Stack.start(folder.stacks, with_dr=False, deadline_s=TIMEOUT_S)
     assert cluster == AdminClient({"bootstrap.servers": second.primary.bootstrap}).list_topics(timeout=60).cluster_id
     assert redis.Redis.from_url(second.redis_url).get("kept") == b"yes"
 
     second.brokers()[0].kill()
     assert second.redis is not None
     second.redis.pause()
-    second.heal(PATIENCE_S)
+    second.heal(TIMEOUT_S)
     assert {"ready"} == {row.state for row in survey(second.home)}
 
     with pytest.raises(UsageError, match=r"has broker count 1, not 3; .* --delete"):
@@ -86,7 +86,7 @@ def test_a_stack_that_was_stopped_comes_back_with_its_data(folder: Folder) -> No
 
 
 @pytest.mark.parametrize("moment", ["redis", "primary-1"])
-def test_after_kill_9_of_the_tool_in_mid_start_down_ends_what_it_began(folder: Folder, moment: str) -> None:
+def test_down_stops_servers_left_by_a_killed_up(folder: Folder, moment: str) -> None:
     tool = folder.tool("up")
     folder.until(lambda: moment in folder.running(), moment)
     tool.kill()
@@ -111,18 +111,18 @@ def test_after_kill_9_of_the_tool_the_next_up_cleans_and_succeeds(folder: Folder
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-def test_ctrl_c_ends_what_was_begun(folder: Folder, number: signal.Signals) -> None:
+def test_ctrl_c_during_startup_stops_all_servers(folder: Folder, number: signal.Signals) -> None:
     tool = folder.tool("up")
     folder.until(lambda: {"primary-1", "dr-1", "redis"} <= set(folder.running()), "the brokers to be started")
     tool.send_signal(number)
-    _, err = tool.communicate(timeout=PATIENCE_S)
+    _, err = tool.communicate(timeout=TIMEOUT_S)
     assert tool.returncode == 130
     assert "nothing of the stack was left running" in err
     assert "Traceback" not in err
     assert folder.running() == []
 
 
-def test_a_tied_stack_ends_with_its_owner(folder: Folder) -> None:
+def test_tied_stack_stops_when_its_owner_dies(folder: Folder) -> None:
     code = f"""
 from pathlib import Path
 from finality.lab.stack import Stack
@@ -149,7 +149,7 @@ def test_two_commands_at_once_exclude_each_other(folder: Folder) -> None:
 
 
 def test_stacks_live_side_by_side_by_name(folder: Folder) -> None:
-    both = [Stack.start(folder.stacks, name, with_dr=False, deadline_s=PATIENCE_S) for name in ("left", "right")]
+    both = [Stack.start(folder.stacks, name, with_dr=False, deadline_s=TIMEOUT_S) for name in ("left", "right")]
     assert set(both[0].plan.ports).isdisjoint(both[1].plan.ports)
     both[0].stop_all()
     assert folder.running("left") == []
@@ -158,17 +158,15 @@ def test_stacks_live_side_by_side_by_name(folder: Folder) -> None:
     assert both[1].primary.bootstrap == current.sites["primary"].kafka["bootstrap.servers"]
 
 
-def test_the_second_start_makes_an_archive_of_classes_and_brokers_use_it(
-    folder: Folder, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_second_start_builds_a_class_archive_that_brokers_use(folder: Folder, monkeypatch: pytest.MonkeyPatch) -> None:
     warm = warm_cache()
     monkeypatch.setenv("XDG_CACHE_HOME", str(folder.path / "cache"))
     shutil.copytree(warm, folder.path / "cache" / "finality", ignore=shutil.ignore_patterns("classes-*"))
     said: list[str] = []
     for name in ("first", "second"):
-        Stack.start(folder.stacks, name, with_dr=False, deadline_s=PATIENCE_S, progress=said.append).delete()
+        Stack.start(folder.stacks, name, with_dr=False, deadline_s=TIMEOUT_S, progress=said.append).delete()
     assert sum("class archive for Kafka" in line for line in said) == 1
-    third = Stack.start(folder.stacks, "third", with_dr=False, deadline_s=PATIENCE_S)
+    third = Stack.start(folder.stacks, "third", with_dr=False, deadline_s=TIMEOUT_S)
     command = subprocess.run(
         ["ps", "-ww", "-o", "args=", "-p", str(third.brokers()[0].pid)], capture_output=True, text=True, check=True
     ).stdout
@@ -178,7 +176,7 @@ def test_the_second_start_makes_an_archive_of_classes_and_brokers_use_it(
     assert not maps.exists() or str(archive) in maps.read_text()  # Java did take it
 
 
-def test_a_record_never_names_a_stranger(tmp_path: Path) -> None:
+def test_stale_pid_file_never_kills_an_unrelated_process(tmp_path: Path) -> None:
     own = ServerProcess("sleeper", tmp_path)
     own.launch(["sleep", "600"], os.environ, tmp_path)
     found = recorded(tmp_path)[0]
@@ -197,7 +195,7 @@ def test_a_record_never_names_a_stranger(tmp_path: Path) -> None:
 
 
 def test_data_of_another_kafka_is_not_touched(folder: Folder) -> None:
-    stack = Stack.start(folder.stacks, with_dr=False, deadline_s=PATIENCE_S)
+    stack = Stack.start(folder.stacks, with_dr=False, deadline_s=TIMEOUT_S)
     stack.stop_all()
     plan = read_plan(stack.home)
     assert plan is not None

@@ -47,7 +47,7 @@ def test_a_jar_of_the_local_repository_is_copied_and_kept(tmp_path: Path, reposi
     assert cache.provide()[0].read_bytes() == CONTENT
 
 
-def test_a_folder_that_cannot_be_written_is_passed_over(tmp_path: Path, repository: Path) -> None:
+def test_unwritable_cache_folder_is_skipped(tmp_path: Path, repository: Path) -> None:
     (tmp_path / "file").write_text("no folder")
     candidates = [tmp_path / "file" / "cache", tmp_path / "second"]
     assert JarCache(candidates, LOCK, repository, silent).provide()[0].is_relative_to(tmp_path / "second")
@@ -57,16 +57,14 @@ def test_a_folder_that_cannot_be_written_is_passed_over(tmp_path: Path, reposito
 
 @pytest.mark.usefixtures("_nowhere")
 @pytest.mark.parametrize("wrong", [b"content of a jaR", b"content"])
-def test_a_jar_that_is_not_what_the_lock_says_is_never_taken(tmp_path: Path, repository: Path, wrong: bytes) -> None:
+def test_jar_that_differs_from_the_lock_file_is_rejected(tmp_path: Path, repository: Path, wrong: bytes) -> None:
     (repository / JAR.place).write_bytes(wrong)
     with pytest.raises(DependencyError, match="cannot be downloaded"):
         JarCache([tmp_path / "cache"], LOCK, repository, silent).provide()
     assert not list((tmp_path / "cache").rglob("*.jar"))
 
 
-def test_a_repository_that_was_away_for_a_moment_is_asked_again(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_download_is_retried_after_transient_errors(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     answers = [requests.ConnectionError("reset"), RuntimeError("HTTP 503")]
 
     def fetch(jar: Jar) -> Path:
@@ -94,7 +92,7 @@ def test_the_cache_follows_the_user_s_setting(tmp_path: Path) -> None:
     assert cache_folders({"XDG_CACHE_HOME": str(tmp_path)})[0] == tmp_path / "finality"
 
 
-def test_the_shipped_lock_names_one_kafka_and_every_jar_once() -> None:
+def test_lock_file_lists_one_kafka_version_and_every_jar_once() -> None:
     lock = load_lock()
     names = [jar.name for jar in lock.jars]
     assert len(names) == len(set(names))

@@ -19,7 +19,7 @@ from finality.lab.stack.ready import pings
 from finality.lab.stack.server_process import ServerProcess, recorded
 from finality.lab.stack.stack_plan import BrokerPlan, RedisPlan, StackPlan, new_cluster_id
 from support.servers.kafka_case import fresh_name
-from support.servers.stack_case import PATIENCE_S, warm_cache
+from support.servers.stack_case import TIMEOUT_S, warm_cache
 from support.waiting import until
 
 
@@ -91,7 +91,7 @@ def test_redis_is_frozen_killed_and_comes_back(stack1: Stack) -> None:
     assert client.ping()
 
 
-def test_a_broker_that_gives_up_is_explained_by_the_cause_not_by_what_follows(tmp_path: Path) -> None:
+def test_broker_startup_failure_reports_the_root_cause(tmp_path: Path) -> None:
     with pytest.raises(DependencyError) as caught:
         Stack.start(tmp_path, "bad", with_dr=False, overrides={"metric.reporters": "no.such.Reporter"}, deadline_s=180)
     message = str(caught.value)
@@ -101,7 +101,7 @@ def test_a_broker_that_gives_up_is_explained_by_the_cause_not_by_what_follows(tm
     assert not [process for process in recorded(tmp_path / "bad") if process.pid is not None]
 
 
-def test_a_folder_formatted_without_the_tool_holds_what_the_tool_writes(tmp_path: Path) -> None:
+def test_direct_formatting_matches_the_kafka_storage_tool(tmp_path: Path) -> None:
     jars = [tmp_path / "jars" / jar.name for jar in load_lock().jars]
     jars[0].parent.mkdir()
     for jar in jars:
@@ -115,7 +115,7 @@ def test_a_folder_formatted_without_the_tool_holds_what_the_tool_writes(tmp_path
         tool = broker.prepare()
         assert (tool is None) == (name == "second")
         if tool is not None:
-            assert tool.wait_gone(PATIENCE_S)
+            assert tool.wait_gone(TIMEOUT_S)
             assert tool.exit_code == 0, tool.last_words()
             broker.formatted()
         assert broker.prepare() is None
@@ -123,7 +123,7 @@ def test_a_folder_formatted_without_the_tool_holds_what_the_tool_writes(tmp_path
         settings = str(tmp_path / name / "config" / "primary-1.properties")
         command = program.command(tmp_path / name, (), "kafka.tools.StorageTool", "info", "-c", settings)
         info.launch(command, program.environment(), tmp_path)
-        assert info.wait_gone(PATIENCE_S)
+        assert info.wait_gone(TIMEOUT_S)
         assert info.exit_code == 0, info.log.read_text()  # Kafka itself finds nothing wrong
         lines = (broker.data / "meta.properties").read_text().splitlines()
         meta = dict(line.split("=") for line in lines if not line.startswith("#"))

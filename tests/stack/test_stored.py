@@ -354,7 +354,7 @@ def check_open_job_commands(folder: Path) -> None:
     assert ask(folder, "jobs", "limit", job.partition("/")[0], "100000", "--json").document["limits"]
     (folder / "open.ndjson").write_text(json.dumps({"job": job, "phase": "RUNNING"}) + "\n")
     ask(folder, "replay", "open.ndjson", "--source", "canonical")
-    until(lambda: finality("jobs", "close", job, "--dry-run", folder=folder).code == 0, "the job", patience_s=TIMEOUT_S)
+    until(lambda: finality("jobs", "close", job, "--dry-run", folder=folder).code == 0, "the job", timeout_s=TIMEOUT_S)
     assert ask(folder, "jobs", "close", job, "--json").document["closed"] == 1
     shown = ask(folder, "jobs", "show", job, "--json").document
     assert shown["outcome"] == "UNPROVEN"
@@ -362,7 +362,7 @@ def check_open_job_commands(folder: Path) -> None:
 
 
 @pytest.mark.parametrize("version", SAMPLES)
-def test_a_released_store_opens_whole_and_goes_on(version: str, outside_data: Path, tmp_path: Path) -> None:
+def test_released_store_opens_intact_and_its_services_resume(version: str, outside_data: Path, tmp_path: Path) -> None:
     """The drill report of a sample needs no server: see `tests/unit/released/test_released_drill.py`."""
     sample = SAMPLES[version]
     stored = outside_data / "stored" / version
@@ -386,7 +386,7 @@ def test_a_released_store_opens_whole_and_goes_on(version: str, outside_data: Pa
             status = until(
                 lambda: (said := finality("site", "status", folder=tmp_path)).code == 0 and said,
                 "a voter",
-                patience_s=TIMEOUT_S,
+                timeout_s=TIMEOUT_S,
             )
             assert f"fold version {sample.fold_version}" in status.out
             if sample.fold_version < 3:
@@ -407,11 +407,11 @@ def test_a_released_store_opens_whole_and_goes_on(version: str, outside_data: Pa
                 found = {job["key"]: (job["contract"], job["outcome"]) for job in jobs}
                 return {key: found.get(key) for key in sample.outcomes} == sample.outcomes
 
-            until(told, "outcomes of the new events", patience_s=TIMEOUT_S)
+            until(told, "outcomes of the new events", timeout_s=TIMEOUT_S)
             if has_source:
                 check_index_and_source(tmp_path, stored)
             check_open_job_commands(tmp_path)
-            until(lambda: copied(tmp_path), "the copy", patience_s=TIMEOUT_S)
+            until(lambda: copied(tmp_path), "the copy", timeout_s=TIMEOUT_S)
             ask(tmp_path, "site", "takeover", "--planned")
             until(lambda: running[0].code is not None, "the end of the old site's ingest")
             with later(tmp_path, "ingest", "--from", "primary", "--site", "dr"):

@@ -45,16 +45,16 @@ def check(**where: str) -> None:
             site.outcome("default/canonical/default/nightly/3")
 
 
-def test_on_servers_that_are_there(stack1: Stack) -> None:
+def test_testing_module_works_with_existing_servers(stack1: Stack) -> None:
     check(kafka=stack1.primary.bootstrap, redis=stack1.redis_url)
 
 
-def test_on_a_stack_of_its_own() -> None:
+def test_testing_module_works_with_its_own_stack() -> None:
     """This is the real job that `make test` runs."""
     check(where="stack")
 
 
-def test_half_an_address_is_refused() -> None:
+def test_kafka_address_without_redis_address_is_rejected() -> None:
     with pytest.raises(UsageError, match="of both"), servers_of(kafka="127.0.0.1:9092"):
         pass
 
@@ -66,7 +66,7 @@ def example() -> str:
     return found
 
 
-def test_from_a_wheel_in_another_project(stack1: Stack, tmp_path: Path) -> None:
+def test_documented_example_works_from_a_wheel_in_another_project(stack1: Stack, tmp_path: Path) -> None:
     """The page's example passes there, and with a wrong expectation it fails."""
     source = tmp_path / "source"  # without what earlier builds left in ours
     for path in files():

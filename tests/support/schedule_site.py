@@ -11,7 +11,7 @@ from finality.core.errors import IntegrityFault
 from finality.core.names import Names
 from finality.core.records import EVENT, GENESIS, KIND, TICK, Record
 from finality.features.schedules import checker
-from support.api.kept_notes import KeptNotes
+from support.api.kept_notes import InMemoryNotes
 
 MINUTE = 60 * 10**9
 HOUR = 60 * MINUTE
@@ -31,7 +31,7 @@ class Site:
         self.are_new_readers_stuck = False
         self.records: list[Record] = []
         self.sent: list[dict[str, Any]] = []
-        self.notes = KeptNotes()
+        self.notes = InMemoryNotes()
         self.notices = []
         self.append(GENESIS, {})
 

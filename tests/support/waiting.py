@@ -15,7 +15,7 @@ def until(
     condition: Callable[[], T],
     what: str | Callable[[], str],
     meanwhile: Callable[[], object] | None = None,
-    patience_s: float = TIMEOUT_S,
+    timeout_s: float = TIMEOUT_S,
 ) -> T:
     """Return the first truthy value of `condition`, or fail at the timeout. meanwhile: called between two polls.
 
@@ -29,8 +29,8 @@ def until(
         value = condition()
         if value:
             return value
-        if spent_s >= patience_s:
-            raise AssertionError(f"waited {patience_s:g} s for {what() if callable(what) else what}")
+        if spent_s >= timeout_s:
+            raise AssertionError(f"waited {timeout_s:g} s for {what() if callable(what) else what}")
         if meanwhile is None:  # Sleep longer after an expensive poll, to leave CPU time for the code under test.
             time.sleep(0.02 + min(2 * (time.monotonic() - started), 1.5))
         else:

@@ -9,7 +9,7 @@ use pyo3::prelude::*;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-const MOST_KEPT: usize = 20_000;
+const MAX_KEPT: usize = 20_000;
 type Known = Option<Arc<Shape>>;
 
 /// Whether a tenant's selectors look at the name and at the series, and at which labels.
@@ -30,7 +30,7 @@ fn tenant_of(key: &str) -> &str {
 
 fn remember(answers: &mut HashMap<String, Known>, question: &str, answer: Bound<PyAny>) -> PyResult<Known> {
     let shape = if answer.is_none() { None } else { Some(Arc::new(answer.extract()?)) };
-    if answers.len() >= MOST_KEPT {
+    if answers.len() >= MAX_KEPT {
         answers.clear();
     }
     answers.insert(question.into(), shape.clone());
@@ -59,7 +59,7 @@ impl Contracts {
 
     fn load_selectors(&mut self, oracle: &Bound<PyAny>, tenant: &str) -> PyResult<()> {
         if !self.selectors.contains_key(tenant) {
-            if self.selectors.len() >= MOST_KEPT {
+            if self.selectors.len() >= MAX_KEPT {
                 self.selectors.clear();
             }
             self.selectors.insert(tenant.into(), oracle.call_method1("selectors", (tenant,))?.extract()?);

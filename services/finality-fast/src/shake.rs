@@ -11,7 +11,7 @@ const RATE: usize = 168;
 const WIDTH: usize = 8;
 const LIMBS: usize = 32;
 /// Items wait until eight have the same number of blocks. Longer ones are rare, and are hashed at once.
-const MOST_BLOCKS: usize = 16;
+const MAX_BLOCKS: usize = 16;
 const ROTATIONS: [u32; 25] =
     [0, 1, 62, 28, 27, 36, 44, 6, 55, 20, 3, 10, 43, 25, 39, 41, 45, 15, 21, 8, 18, 2, 61, 56, 14];
 
@@ -97,7 +97,7 @@ struct Batch {
 #[derive(Default)]
 pub struct Sum {
     limbs: [i128; LIMBS],
-    batches: [Batch; MOST_BLOCKS + 1],
+    batches: [Batch; MAX_BLOCKS + 1],
 }
 
 impl Sum {
@@ -120,7 +120,7 @@ impl Sum {
 
     fn push(&mut self, item: &[u8], negated: bool) {
         let blocks = (TAG.len() + item.len()) / RATE + 1;
-        let number = if blocks <= MOST_BLOCKS { blocks } else { 0 };
+        let number = if blocks <= MAX_BLOCKS { blocks } else { 0 };
         let batch = &mut self.batches[number];
         let end = batch.padded.len() + blocks * RATE;
         for part in [TAG, item, &[0x1f]] {

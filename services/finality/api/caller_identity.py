@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from typing import Literal, NamedTuple, Protocol
+from typing import Any, Literal, NamedTuple, Protocol
 from unicodedata import normalize
 from urllib.parse import unquote
 
-__all__ = ["EVERYBODY", "Access", "Role", "Visitor"]
+__all__ = ["EVERYBODY", "Access", "Principal", "Role", "authenticate"]
 
 Role = Literal["reader", "operator", "admin"]
 _RANKS: dict[Role, int] = {"reader": 0, "operator": 1, "admin": 2}
 _SERVICE_NAME = re.compile(r"^\W*(finality|site)\s|\bin\s+cluster\s", re.IGNORECASE)
 
 
-class Visitor(NamedTuple):
+class Principal(NamedTuple):
     """An API caller. `name` is logged and is never a secret. `tenants` limits the visible runs; None means all."""
 
     name: str
@@ -57,11 +57,17 @@ class Visitor(NamedTuple):
         return reason if self.tenants is None or not reason else "it is unavailable"
 
 
-EVERYBODY = Visitor("local", "admin", None)  # The anonymous caller on 127.0.0.1, while no tokens exist.
+EVERYBODY = Principal("local", "admin", None)  # The anonymous caller on 127.0.0.1, while no tokens exist.
 
 
 class Access(Protocol):
     """Authenticates callers from the headers and cookies of their requests."""
 
-    def visitor(self, headers: Mapping[str, str], cookies: Mapping[str, str]) -> Visitor | None:
+    def principal(self, headers: Mapping[str, str], cookies: Mapping[str, str]) -> Principal | None:
         """Return the caller, or None if the request has no valid credentials. Header names are in lower case."""
+
+
+def authenticate(access: Access, headers: Mapping[str, str], cookies: Mapping[str, str]) -> Principal | None:
+    """Return the caller. An `Access` that was written for an earlier release calls that method `visitor`."""
+    old_access: Any = access
+    return access.principal(headers, cookies) if hasattr(access, "principal") else old_access.visitor(headers, cookies)

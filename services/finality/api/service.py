@@ -16,7 +16,7 @@ from finality.api.http.app import build_app
 from finality.api.http.path_prefix import BelowPrefix
 from finality.api.http.serve import Server
 from finality.core.errors import FinalityError
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.features.self_monitoring.monitor import Monitor
 from finality.index.database import IndexPending
 from finality.runtime.service_log import SERVICE_LOG
@@ -46,7 +46,7 @@ class HttpService:
     ) -> None:
         self.monitor: Monitor | None = None
         self.closing = ExitStack()  # Its callbacks run after the server has stopped.
-        self.more_figures: Callable[[], list[Figure]] = list
+        self.more_metrics: Callable[[], list[MetricSample]] = list
         self._backend = backend
         self._index = backend.job_index
         prefix = backend.settings.api.prefix
@@ -77,15 +77,17 @@ class HttpService:
         """
         return "" if self._index.shared else self._index.jobs.catching_up
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the metrics."""
-        found = [Figure("finality_streams", self._backend.changes.streams), *self._index.figures()]
+        found = [MetricSample("finality_streams", self._backend.changes.streams), *self._index.metrics()]
         with suppress(FinalityError):  # The index is busy, or does not exist yet.
             jobs = self._index.jobs
             until_s = int(time.time()) if self._backend.runs.has_ticks() else jobs.newest_second() + 1
             for kind, row in list(jobs.achieved(until_s - _MET_RATIO_WINDOW_S, until_s).items())[:_MET_RATIO_CONTRACTS]:
-                found.append(Figure("finality_met_ratio", row.met / row.all, (kind.tenant, kind.source, kind.contract)))
-        return found + self.more_figures() + (self.monitor.figures() if self.monitor else [])
+                found.append(
+                    MetricSample("finality_met_ratio", row.met / row.all, (kind.tenant, kind.source, kind.contract))
+                )
+        return found + self.more_metrics() + (self.monitor.metrics() if self.monitor else [])
 
     def close(self) -> None:
         """End the streams, finish the requests in progress, and release files and connections."""

@@ -27,8 +27,8 @@ __all__ = ["Schedule", "is_rolling", "schedule_of"]
 _SECOND = 10**9
 _DAY = 86_400 * _SECOND
 _LATEST = 7_258_118_400 * _SECOND  # the year 2200
-_MOST_LINES = 32
-_MOST_SKIPPED = 800  # A schedule ends after this many holidays and pauses in a row.
+_MAX_LINES = 32
+_MAX_SKIPPED = 800  # A schedule ends after this many holidays and pauses in a row.
 
 
 def _check_field(line: str, is_cron: bool) -> None:
@@ -83,11 +83,12 @@ class Schedule:
     def slots(self, after: int) -> Iterator[int]:
         """The slots after a time, without those on holidays and in pauses."""
         skipped = 0
-        while skipped < _MOST_SKIPPED and after < _LATEST:
+        while skipped < _MAX_SKIPPED and after < _LATEST:
             for slot in self.times(after):
                 end = self._days_off.end_of(slot)
                 if end is not None:
-                    after, skipped = max(end - 1, slot), skipped + 1
+                    after = max(end - 1, slot)
+                    skipped = skipped + 1
                     break
                 skipped = 0
                 yield slot
@@ -107,7 +108,7 @@ class Schedule:
     def due_after(self, previous: int) -> int:
         """When a rolling interval ends. It starts again after a pause, and after a holiday on which it would end."""
         previous = max(previous, self._start)
-        for _ in range(_MOST_SKIPPED):
+        for _ in range(_MAX_SKIPPED):
             due = previous + self.interval
             if due >= _LATEST:
                 break
@@ -144,8 +145,8 @@ class Schedule:
         if self.interval and (self.interval < 60 * _SECOND or self.interval % _SECOND):
             raise ScheduleError("is shorter than a minute or has a fraction of a second", "use at least 1m")
         lines = (expect.cron or expect.on_calendar or "").splitlines()
-        if len(lines) > _MOST_LINES:
-            raise ScheduleError(f"has {len(lines)} lines", f"use at most {_MOST_LINES}")
+        if len(lines) > _MAX_LINES:
+            raise ScheduleError(f"has {len(lines)} lines", f"use at most {_MAX_LINES}")
         for line in lines:
             _check_field(line, is_cron=bool(expect.cron))
         if expect.cron and expect.dialect in (None, "vixie"):

@@ -63,11 +63,13 @@ _CRONITER = ("croniter", "airflow")
 
 def parse_cron(line: str, dialect: str) -> Pattern:
     """Parse one cron line in a scheduler's dialect. Raises `ScheduleError`."""
-    rules, fields = _RULES[dialect], _fields(line, dialect)
+    rules = _RULES[dialect]
+    fields = _fields(line, dialect)
     seconds, minutes, hours, months = (
         _numbers(fields.get(name, "0"), name, dialect) for name in ("second", "minute", "hour", "month")
     )
-    day_text, weekday_text = fields["day of month"], fields["day of week"]
+    day_text = fields["day of month"]
+    weekday_text = fields["day of week"]
     days = frozenset(day for term in day_text.split(",") for day in _days(term, dialect))
     weekdays = frozenset(day for term in weekday_text.split(",") for day in _weekdays(term, dialect))
     stars = {"*", "?", "*/1", "?/1"} if dialect == "kubernetes" else {"*", "?"}
@@ -96,7 +98,8 @@ def times_of_day(hours: set[int], minutes: set[int], seconds: set[int]) -> tuple
 
 
 def _fields(line: str, dialect: str) -> dict[str, str]:
-    rules, macros = _RULES[dialect], MACROS | {"@quarterly": "0 0 1 */3 *"} if dialect == "airflow" else MACROS
+    rules = _RULES[dialect]
+    macros = MACROS | {"@quarterly": "0 0 1 */3 *"} if dialect == "airflow" else MACROS
     if line.lower() in macros and dialect not in ("quartz", "aws"):
         return dict(zip(_FIVE, macros[line.lower()].split(), strict=True))
     words = (line[5:-1] if line.startswith("cron(") and line.endswith(")") else line).upper().split()
@@ -116,11 +119,13 @@ def _days(term: str, dialect: str) -> list[Day]:
 
 
 def _weekdays(term: str, dialect: str) -> list[Weekday]:
-    rules, nth = _RULES[dialect], 0
+    rules = _RULES[dialect]
+    nth = 0
     if term == "L" and dialect in ("quartz", "aws"):
         term = "SAT"
     elif rules.is_extended and (match := re.fullmatch(r"(.+)#([1-5])|(\w+)L|L([0-7])", term)):
-        term, nth = match[1] or match[3] or match[4], int(match[2] or LAST)
+        term = match[1] or match[3] or match[4]
+        nth = int(match[2] or LAST)
     return [Weekday((number - rules.weekdays[0]) % 7, nth) for number in _numbers(term, "day of week", dialect)]
 
 
@@ -136,12 +141,15 @@ def _term(term: str, field: str, dialect: str) -> list[int]:
     start = _number(match[1], field, dialect) if match[1] else low
     end = _number(match[2], field, dialect) if match[2] else high if match[3] or not match[1] else start
     if field == "day of week" and dialect in _CRONITER:
-        start, end, high = start % 7, end % 7 if match[2] or (match[1] and not match[3]) else 6, 6
+        start = start % 7
+        end = end % 7 if match[2] or (match[1] and not match[3]) else 6
+        high = 6
     elif field == "day of week" and dialect == "spring":  # Its week runs from Monday to Sunday.
         start = 1 if not match[1] else start % 7 if match[2] else start or 7
         end = end if match[2] and match[2] != "SUN" else 7 if match[2] or match[3] or not match[1] else start
     if match[2] and start == end and dialect in _CRONITER and field != "year":  # croniter reads 5-5 as a full circle.
-        start, end = low, high
+        start = low
+        end = high
     if start > end and (not _RULES[dialect].wraps or field == "year"):
         raise ScheduleError(f"has the reversed range {term[:20]!r} as its {field}", "write two ranges instead")
     numbers = [*range(start, end + 1)] if start <= end else [*range(start, high + 1), *range(low, end + 1)]

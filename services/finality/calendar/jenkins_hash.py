@@ -20,7 +20,10 @@ _MACROS = {
 }
 _RANGES = ((0, 59), (0, 23), (1, 28), (1, 12), (0, 6))
 _TERM = re.compile(r"H(?:\(([0-9]{1,2})-([0-9]{1,2})\))?(?:/([0-9]{1,2}))?")
-_MULTIPLIER, _INCREMENT, _MODULUS = 0x5DEECE66D, 11, 2**48  # from the specification of java.util.Random
+# from the specification of java.util.Random
+_MULTIPLIER = 0x5DEECE66D
+_INCREMENT = 11
+_MODULUS = 2**48
 
 
 class JenkinsHash:
@@ -51,7 +54,9 @@ class JenkinsHash:
         if self._job is None:
             advice = "add jenkinsJob with the job's full name, such as folder/nightly"
             raise ScheduleError("has times that Jenkins derives from the job's name", advice)
-        low, high, step = int(match[1] or low), int(match[2] or high), int(match[3] or 1)
+        low = int(match[1] or low)
+        high = int(match[2] or high)
+        step = int(match[3] or 1)
         if not 1 <= step <= high - low + 1:
             raise ScheduleError(f"has {term!r}, whose range is empty or shorter than its step", "correct the range")
         return str(low + self._below(high - low + 1)) if step == 1 else f"{low + self._below(step)}-{high}/{step}"

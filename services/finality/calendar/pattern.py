@@ -25,7 +25,9 @@ class ScheduleError(ValueError):
 
     def __init__(self, reason: str, advice: str = "", field: str = "") -> None:
         super().__init__(reason)
-        self.reason, self.advice, self.field = reason, advice, field
+        self.reason = reason
+        self.advice = advice
+        self.field = field
 
 
 class Day(NamedTuple):
@@ -79,7 +81,8 @@ def times_of(pattern: Pattern, zone: ZoneInfo, after: int) -> Iterator[int]:
 
 
 def _instants(pattern: Pattern, local: datetime) -> list[int]:
-    first, second = int(local.timestamp()), int(local.replace(fold=1).timestamp())
+    first = int(local.timestamp())
+    second = int(local.replace(fold=1).timestamp())
     if first <= second:
         return {"first": [first], "second": [second], "both": [first, second]}[pattern.repeated]
     if pattern.skipped == "after":
@@ -91,14 +94,16 @@ def _instants(pattern: Pattern, local: datetime) -> list[int]:
 
 def _dates(pattern: Pattern, first: date) -> Iterator[date]:
     last_year = max(pattern.years) if pattern.years else first.year + _SEARCHED_YEARS
-    year, month = first.year, first.month
+    year = first.year
+    month = first.month
     while year <= min(last_year, LAST_YEAR):
         if month in pattern.months and (pattern.years is None or year in pattern.years):
             for number in _days_in(pattern, year, month):
                 if date(year, month, number) >= first:
                     last_year = max(last_year, year + _SEARCHED_YEARS)
                     yield date(year, month, number)
-        year, month = year + month // 12, month % 12 + 1
+        year = year + month // 12
+        month = month % 12 + 1
 
 
 def _days_in(pattern: Pattern, year: int, month: int) -> list[int]:

@@ -103,7 +103,7 @@ def _run(settings: AgentSettings, http: str) -> None:
         signal.signal(number, lambda received, _: stops.append(received))
     with closing(Agent(settings)) as running:
         pulse.judge = lambda: running.trouble
-        pages = address and serve_pages(address, pulse, plain_registry({"node": settings.node}, running.figures))
+        pages = address and serve_pages(address, pulse, plain_registry({"node": settings.node}, running.metrics))
         metrics = f", metrics at http://{pages}/metrics" if pages else ""
         SERVICE_LOG.event("started", f"the agent watches the node {settings.node} (guard {settings.guard}{metrics})")
         while not stops:

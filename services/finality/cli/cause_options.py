@@ -17,7 +17,7 @@ from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import UsageError
 from finality.core.plurals import counted
 from finality.features.causes.from_files import Recording
-from finality.features.causes.run_timestamps import MOST_THRESHOLD_MS
+from finality.features.causes.run_timestamps import MAX_THRESHOLD_MS
 from finality.features.contracts.files import load_all
 from finality.sources.files import FileRecords
 
@@ -41,7 +41,7 @@ def threshold_of(text: str) -> int:
         milliseconds = parse_written_duration(text) // 10**6
     except ValueError:
         milliseconds = -1
-    if not 0 <= milliseconds <= MOST_THRESHOLD_MS:
+    if not 0 <= milliseconds <= MAX_THRESHOLD_MS:
         raise UsageError(f"--drift-threshold {text[:40]!r} is not a duration of up to 7d; write it like 500ms or 2s")
     return milliseconds * 10**6
 

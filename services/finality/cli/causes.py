@@ -18,9 +18,9 @@ from finality.client import Finality
 from finality.clock import NS_PER_MS, moment_of
 from finality.core.errors import UsageError
 from finality.features.causes.documents import CauseReport, iso_time
-from finality.features.causes.report import MOST_RUNS, counted_runs, report_of
+from finality.features.causes.report import MAX_RUNS, counted_runs, report_of
 from finality.index.job_query import JobQuery
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = ["causes"]
 
@@ -73,7 +73,7 @@ def causes(
         note(f"only {report.jobs:,} runs were analysed; narrow the selection with --since, --contract or --series")
 
 
-def _matches(query: JobQuery, run: Run) -> bool:
+def _matches(query: JobQuery, run: StoredRun) -> bool:
     if query.since is not None and (run.ended is None or run.ended < query.since):
         return False
     if query.until is not None and (run.ended is None or run.ended >= query.until):
@@ -101,9 +101,9 @@ def _find_causes(client: Finality, query: JobQuery, threshold_ns: int) -> CauseR
     return report
 
 
-def _analysed(runs: Iterable[Run], threshold_ns: int) -> CauseReport:
+def _analysed(runs: Iterable[StoredRun], threshold_ns: int) -> CauseReport:
     with Bar("analysing") as bar:
-        return report_of(counted_runs(runs, bar.show), MOST_RUNS, threshold_ns)
+        return report_of(counted_runs(runs, bar.show), MAX_RUNS, threshold_ns)
 
 
 def _share(share: float) -> str:

@@ -37,8 +37,8 @@ from finality.index.unproven_advice import what_to_send
 from finality.sources.files import FileRecords
 
 __all__ = [
-    "MOST_RUNS",
-    "MOST_S",
+    "MAX_RUNS",
+    "MAX_S",
     "EventFiles",
     "History",
     "Source",
@@ -54,8 +54,8 @@ EventFiles = Annotated[
 ]
 History = Annotated[str, typer.Option(help="Use a site's stored runs instead of files: a duration (30d) or a time.")]
 Source = Annotated[str, typer.Option(help="Use this source instead of detecting it.", autocompletion=source_names)]
-MOST_RUNS = 500_000  # The most runs of a history that a command reads from the log.
-MOST_S = 3_600.0
+MAX_RUNS = 500_000  # The most runs of a history that a command reads from the log.
+MAX_S = 3_600.0
 _NAMES = 20  # rows that a dry run shows if it selects nothing
 _TIME_LIMITS = ("runTime", "latency", "finishBy")
 _GAPS = ("unread", "unknown", "empty")
@@ -173,7 +173,7 @@ def preview_history(target: Target, contracts: Sequence[Contract], history: str)
     applied = [row.contract for row in target.backend.contracts.applied()]
     jobs = target.backend.runs.index
     with Bar("dry run") as bar:
-        found = preview(jobs, contracts, applied, period, Effort(MOST_RUNS, MOST_S, bar.show))
+        found = preview(jobs, contracts, applied, period, Effort(MAX_RUNS, MAX_S, bar.show))
     return found, Rehearsal.count(found.results)
 
 

@@ -11,7 +11,7 @@ from typing import Annotated
 import msgspec
 import typer
 
-from finality.cli.contract_dry_run import MOST_RUNS, History, Source, check_input
+from finality.cli.contract_dry_run import MAX_RUNS, History, Source, check_input
 from finality.cli.namespaces import tenants_of
 from finality.cli.output import AsJson, note, plain, show_json, show_notes
 from finality.cli.progress import Bar
@@ -149,7 +149,7 @@ def _from_files(records: FileRecords, tenant: str, owner: str, zone: str, lineag
             yield from wanted
 
     with Bar("suggesting") as bar:
-        found = suggest_from_events(events(), zone, Effort(MOST_RUNS, float("inf"), bar.show), lineage, owner)
+        found = suggest_from_events(events(), zone, Effort(MAX_RUNS, float("inf"), bar.show), lineage, owner)
     if refused := records.refused.total():
         found.notes.append(f"{counted(refused, 'record')} rejected; 'finality sources check' shows why")
     found.notes += [*lookalike_series(series), *mapping_warnings(records, with_problems=True)]

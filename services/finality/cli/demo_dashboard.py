@@ -30,7 +30,7 @@ from finality.site.replay import send_files
 
 __all__ = ["ExampleSite", "start_example_site"]
 
-_PATIENCE_S = 180
+_TIMEOUT_S = 180
 _NOTICE_S = 20  # The validator must see the schedule before its slot, because a new contract expects no earlier runs.
 
 
@@ -93,7 +93,7 @@ class ExampleSite:
             while not is_done():
                 if self._server.exit_code is not None:
                     raise Failed(f"the site for example jobs exited unexpectedly: {self._server.last_words()}")
-                if time.monotonic() - began > _PATIENCE_S:
+                if time.monotonic() - began > _TIMEOUT_S:
                     raise Failed(f"gave up {what}; run 'finality demo --keep' and read the stack's logs/example.log")
                 if bar.live:
                     bar.show(0, what)

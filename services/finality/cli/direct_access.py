@@ -14,7 +14,7 @@ import typer
 from finality.api.backend.backend import Backend
 from finality.api.backend.notes import DirectNoteStore
 from finality.api.backend.runs import RunStore
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.operations.caller import Caller, ShowProgress
 from finality.cli.context import context_of
 from finality.cli.namespaces import tenants_of
@@ -41,7 +41,7 @@ class DirectCaller(Caller):
     """The CLI user with direct access to Kafka. Only Kafka's permissions limit this caller."""
 
     def __init__(self) -> None:
-        super().__init__(Visitor(actor(), "admin", None), is_remote=False)
+        super().__init__(Principal(actor(), "admin", None), is_remote=False)
 
     def report(self, line: str) -> None:
         """Print the line at once."""

@@ -19,7 +19,7 @@ from finality.features.topics.interfaces.affected_contracts import affected_cont
 from finality.features.topics.interfaces.compatibility_rules import BREAK, UNCHECKED, WARNING, listed
 from finality.features.topics.interfaces.document import Interface, interface_of
 from finality.features.topics.interfaces.document_parser import read_tree
-from finality.features.topics.interfaces.impact import Finding, impact_of
+from finality.features.topics.interfaces.impact import FieldProblem, impact_of
 from finality.features.topics.interfaces.store import registered
 from finality.sources.declared.document import SourceDocument, load_source_documents, read_source_documents
 from finality.sources.declared.presets import preset_names, preset_text
@@ -184,7 +184,7 @@ def _checked(target: _Target, new: Interface, contracts: list[Contract]) -> dict
     }
 
 
-def _finding(finding: Finding) -> dict[str, Any]:
+def _finding(finding: FieldProblem) -> dict[str, Any]:
     severity, change, text, values = finding.problem
     place = {"field": finding.field, "path": finding.path}
     return place | {"severity": severity, "change": change, "text": f"{finding.path} {text}", "values": list(values)}

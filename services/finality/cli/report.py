@@ -25,7 +25,7 @@ from finality.features.objectives.report_page import coverage_note, percent
 
 __all__ = ["report", "show_figures"]
 
-_MOST_S = 3_600.0
+_MAX_S = 3_600.0
 _MONTH = re.compile(r"([0-9]{4})-(0[1-9]|1[0-2])")
 _Maker = Callable[[Format], Iterable[bytes]]
 
@@ -61,7 +61,7 @@ def report(
         backend = target.backend
         site = backend.opened()
         history = backend.contracts.history()
-        with open_report(target.caller, backend, site.name, history, span, tenant, contract, _MOST_S) as write:
+        with open_report(target.caller, backend, site.name, history, span, tenant, contract, _MAX_S) as write:
             found = _write(lambda kind: write(kind, site.context.alerts.link), files)
     if check and target.stale_s is not None:
         raise DependencyError("--check needs current data, but the API cannot reach Kafka; retry when it can")

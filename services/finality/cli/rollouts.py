@@ -21,7 +21,7 @@ from finality.features.alerts.notification import moment
 from finality.features.contracts.documents import Comparison
 from finality.features.contracts.dry_run import OPEN
 from finality.features.rollouts.advance_or_roll_back import comparison, is_worse
-from finality.features.rollouts.documents import MOST_RUNS, BundleConsumer, Measurement, Rollout, RolloutStatus
+from finality.features.rollouts.documents import MAX_RUNS, BundleConsumer, Measurement, Rollout, RolloutStatus
 from finality.formats.document_files import read_files
 from finality.index.miss_definition import MISS_CAUSES
 
@@ -40,7 +40,7 @@ def start(
     target: Target,
     file: Annotated[Path, typer.Argument(help="A file with the new version of one contract.")],
     steps: Annotated[str, typer.Option(help="The percentage of new runs in each step.")] = "5,20,50,100",
-    step_runs: Annotated[int, typer.Option(help="A step ends after so many runs.", min=1, max=MOST_RUNS)] = 1_000,
+    step_runs: Annotated[int, typer.Option(help="A step ends after so many runs.", min=1, max=MAX_RUNS)] = 1_000,
     step_time: Annotated[str, typer.Option(help="A step also ends after this time and at least one run.")] = "1h",
     tolerance: Annotated[
         float, typer.Option(help="By how many percentage points the new version may miss more.", min=0, max=100)

@@ -32,7 +32,7 @@ __all__ = ["app"]
 app = typer.Typer(no_args_is_help=True, help="List, monitor, describe, pause, rename, retire and share recurring jobs.")
 
 _STATUSES = get_args(SeriesStatus)
-_MOST = 1_000_000  # series
+_MAX_LISTED = 1_000_000  # series
 _NO_ONE = "notifies no one"
 _COLUMNS = ("series", "tenant", "status", "last run (UTC)", "success", "typical", "next run (UTC)", "message")
 _Name = Annotated[str, typer.Argument(help="Exact name of the series.")]
@@ -49,7 +49,7 @@ def list_series(
     *,
     tenant: Annotated[str, typer.Option(help="Only series of this tenant.")] = "",
     status: Annotated[str, typer.Option(help="Only this status: failing, late, running or ok.")] = "",
-    limit: Annotated[int, typer.Option(help="Maximum number to show; 0 = all.", min=0, max=_MOST)] = 50,
+    limit: Annotated[int, typer.Option(help="Maximum number to show; 0 = all.", min=0, max=_MAX_LISTED)] = 50,
     owner: Annotated[str, typer.Option(help="Only series with this owner.")] = "",
     label: Annotated[
         list[str] | None, typer.Option(help="Only series with this label, as name=value. Repeatable.")
@@ -65,7 +65,7 @@ def list_series(
     """
     if status not in ("", *_STATUSES):
         raise UsageError(f"--status {status!r} is not a valid status; use one of {', '.join(_STATUSES)}")
-    most = limit or _MOST
+    most = limit or _MAX_LISTED
     labels = parse_labels(label or ())
     page = target.run(
         _list_series, most + 1, tenant=tenant, status=status, text=text, owner=owner, labels=labels, retired=retired

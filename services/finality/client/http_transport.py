@@ -24,7 +24,7 @@ from finality.core.errors import UsageError
 
 __all__ = ["Server", "stale_text"]
 
-_MOST_ERROR = 1_000_000  # The most bytes that are read of an error response.
+_MAX_ERROR = 1_000_000  # The most bytes that are read of an error response.
 _NONE: Mapping[str, str] = {}
 _PASSING = (429, 500, 502, 503, 504)  # These statuses are transient.
 
@@ -100,7 +100,7 @@ class Server:
     def _refused(self, error: HTTPError) -> Refused | Unavailable:
         said = Problem(title="", status=error.code)
         try:
-            said = msgspec.json.decode(error.read(_MOST_ERROR), type=Problem)
+            said = msgspec.json.decode(error.read(_MAX_ERROR), type=Problem)
             detail = said.detail or said.title
         # The response came from a proxy or another intermediary.
         except (msgspec.DecodeError, OSError, http.client.HTTPException):

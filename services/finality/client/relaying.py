@@ -26,14 +26,17 @@ MAX_TEXT = 2_000  # characters of an error
 _LOG = logging.getLogger("finality.relay")
 _MAX_WAITING = 100_000
 _BATCH = 500
-_EVERY_S, _RETRY_S, _TIMEOUT_S = 0.5, 5.0, 15.0
+_EVERY_S = 0.5
+_RETRY_S = 5.0
+_TIMEOUT_S = 15.0
 
 
 class EventBuffer:
     """Buffers events and sends them in batches. `post` sends lines of JSON, and raises `FinalityError` on failure."""
 
     def __init__(self, post: Callable[[bytes], object], now: Callable[[], float] = time.monotonic) -> None:
-        self._post, self._now = post, now
+        self._post = post
+        self._now = now
         self.waiting: deque[bytes] = deque(maxlen=_MAX_WAITING)
         self._send_at = 0.0
         self._batch = _BATCH

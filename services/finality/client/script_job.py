@@ -14,7 +14,7 @@ from functools import partial, wraps
 from types import TracebackType
 from typing import Any, TypeVar, cast
 
-from finality.features.scripts.reported_run import Run
+from finality.features.scripts.reported_run import ReportedRun
 
 __all__ = ["job"]
 
@@ -28,16 +28,16 @@ def job(name: str, *, tenant: str = "", url: str = "", token: str = "") -> Repor
     FINALITY_URL and FINALITY_TOKEN. An exception fails the run and is raised again. Problems with reporting are logged
     as warnings. An invalid name raises `UsageError` when the run starts.
     """
-    return ReportedBlock(partial(Run, name, logging.getLogger("finality.client").warning, tenant, url, token))
+    return ReportedBlock(partial(ReportedRun, name, logging.getLogger("finality.client").warning, tenant, url, token))
 
 
 class ReportedBlock:
     """The context manager and decorator that `job` returns."""
 
-    def __init__(self, new_run: Callable[[], Run]) -> None:
+    def __init__(self, new_run: Callable[[], ReportedRun]) -> None:
         self._new_run = new_run
 
-    def __enter__(self) -> Run:
+    def __enter__(self) -> ReportedRun:
         self._run, self._cpu_before, self._process = self._new_run(), _cpu_seconds(), os.getpid()
         self._run.begin()
         return self._run
@@ -57,7 +57,7 @@ class ReportedBlock:
             used = {"cpu_seconds": round(_cpu_seconds() - self._cpu_before, 3), **_peak_memory()}
             self._run.end(phase, reason, message, used)
 
-    async def __aenter__(self) -> Run:
+    async def __aenter__(self) -> ReportedRun:
         return self.__enter__()
 
     async def __aexit__(self, kind: object, error: BaseException | None, frames: TracebackType | None) -> None:

@@ -24,7 +24,7 @@ T = TypeVar("T")
 _FRESH_S = 10.0  # The active site is looked up again after this time.
 # The interval is at least this multiple of a lookup's duration, so that an unreachable server delays few calls.
 _RARELY = 10
-_PATIENCE_S = 5.0  # The timeout of a lookup at each server.
+_TIMEOUT_S = 5.0  # The timeout of a lookup at each server.
 
 
 class SiteSelector:
@@ -73,7 +73,7 @@ class SiteSelector:
 def _epoch(server: Server) -> int:
     """Return the epoch of the server's site if that is active, or -1 if it is not or the request fails."""
     try:
-        rows = msgspec.json.decode(server.ask("/sites", _PATIENCE_S), type=list[SiteRow])
+        rows = msgspec.json.decode(server.ask("/sites", _TIMEOUT_S), type=list[SiteRow])
     except (FinalityError, msgspec.DecodeError):
         return -1
     return max([row.epoch or 0 for row in rows if row.here and row.role == "active"], default=-1)

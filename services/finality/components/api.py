@@ -15,7 +15,7 @@ from finality.features.run_output.writer import writer_for
 from finality.features.self_monitoring.monitor import Monitor
 from finality.host.shared_resources import Shared
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.repeated_reads import RepeatedReads
 from finality.kafka.intake_heartbeat import BEAT_S, IntakeBeat
@@ -59,7 +59,7 @@ def build(launch: Launch) -> HttpService:
         on_failure.callback(backend.close)
         on_failure.callback(backend.stop_work)
         notes = RepeatedReads(clusters[shared.site], names.notes)
-        runs = OpenRuns(notes.read, gate.say)
+        runs = OpenRuns(notes.read, gate.put_note)
         buckets = RateBuckets(context.tenants)
         by_root = {name for name, row in context.sources.items() if row.partition_by == "root"}
         outputs = writer_for(context.run_output, backend.rules, partial(_run_in, backend.runs.index))
@@ -84,7 +84,7 @@ def build(launch: Launch) -> HttpService:
         ]
         service = HttpService(backend, gate, routes, address, launch.cert, launch.key)
         on_failure.pop_all()
-    service.more_figures = lambda: buckets.figures() + (outputs.figures() if outputs else [])
+    service.more_metrics = lambda: buckets.metrics() + (outputs.metrics() if outputs else [])
     if outputs is not None:
         service.closing.callback(outputs.close)
     heartbeat = IntakeBeat(clusters[shared.site], names.processes)
@@ -98,7 +98,7 @@ def build(launch: Launch) -> HttpService:
     return service
 
 
-def _run_in(index: IndexReader, key: str) -> Run | None:
+def _run_in(index: IndexReader, key: str) -> StoredRun | None:
     row = index.job(key)
     return None if row is None else row.run
 

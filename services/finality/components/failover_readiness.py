@@ -27,7 +27,7 @@ from finality.site.takeover.finish_unattended import COMPLETED, complete_takeove
 
 __all__ = ["SiteUpkeep"]
 
-_PATIENCE_S = 30.0
+_TIMEOUT_S = 30.0
 _AGAIN_S = 0.5
 _RETRY_S = 5.0
 
@@ -62,9 +62,9 @@ class _Background:
                 self.resolve()
                 return running.result()
             self._failing_since = min(self._failing_since, now)
-            if not isinstance(error, DependencyError) or now - self._failing_since >= _PATIENCE_S:
+            if not isinstance(error, DependencyError) or now - self._failing_since >= _TIMEOUT_S:
                 text = f"the validator's task {self._name} is failing and will be retried: {describe_error(error)}"
-                FAILURES.report(TASK_FAILED, self._name, text, 2 * _PATIENCE_S)
+                FAILURES.report(TASK_FAILED, self._name, text, 2 * _TIMEOUT_S)
         return None
 
     def resolve(self) -> None:
@@ -117,7 +117,7 @@ class SiteUpkeep:
         if epoch is None or not self._is_taking_over(epoch):
             return False
         self._waiting_since = min(self._waiting_since, now)
-        return now - self._waiting_since < _PATIENCE_S
+        return now - self._waiting_since < _TIMEOUT_S
 
     def _is_taking_over(self, epoch: Epoch) -> bool:
         if epoch.active.site != self._site:

@@ -12,7 +12,7 @@ from finality.components.launch import Launch
 from finality.components.validator_loop import LOOK_S, Validator
 from finality.core.errors import UsageError
 from finality.core.interfaces import Clock
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.notes import Followed
 from finality.features.alerts.http_post import receiver_route
 from finality.features.alerts.rate_limited_sender import Senders
@@ -87,9 +87,9 @@ class ValidatorService(Validator):
         self._stream.require_alive()
         return super().step()
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """See `Loop`."""
-        return [Figure("finality_streams", self._stream.changes.streams), *super().figures()]
+        return [MetricSample("finality_streams", self._stream.changes.streams), *super().metrics()]
 
     def close(self) -> None:
         """End the streams, then close the validator."""

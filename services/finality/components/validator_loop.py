@@ -19,7 +19,7 @@ from finality.components.validator_tasks import CAUGHT_UP, ActiveTasks
 from finality.core.errors import DependencyError
 from finality.core.interfaces import Clock
 from finality.core.log.read_entries import CertifiedEntry
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.names import Names
 from finality.core.notes import Followed
 from finality.features.across_runs.evidence_sender import EvidenceSender
@@ -158,17 +158,17 @@ class Validator:
         with self._busy():
             return count + (self._tasks.step() if self._tasks is not None else 0)
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """See `Loop`."""
         tasks = self._tasks
         return [
-            Figure("finality_unjudged_slots_total", self._unjudged + (tasks.schedules.unjudged if tasks else 0)),
-            *self._index.figures(),
-            *self._alerting.figures(),
-            *self._before_index.figures(),
-            *(figure for thread in self._threads for figure in thread.table.figures()),
-            *(self.monitor.figures() if self.monitor else ()),
-            *(tasks.figures() if tasks else [Figure(name, 0) for name in _IDLE_GAUGES]),
+            MetricSample("finality_unjudged_slots_total", self._unjudged + (tasks.schedules.unjudged if tasks else 0)),
+            *self._index.metrics(),
+            *self._alerting.metrics(),
+            *self._before_index.metrics(),
+            *(sample for thread in self._threads for sample in thread.table.metrics()),
+            *(self.monitor.metrics() if self.monitor else ()),
+            *(tasks.metrics() if tasks else [MetricSample(name, 0) for name in _IDLE_GAUGES]),
         ]
 
     def close(self) -> None:

@@ -11,7 +11,7 @@ from finality.core.contracts.contract import Contract
 from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.heartbeat_probe import SYSTEM_TENANT
 from finality.core.interfaces import Clock
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.notes import Followed
 from finality.features.across_runs.evidence_sender import EvidenceSender
 from finality.features.across_runs.kafka_access import InputLink
@@ -59,7 +59,7 @@ _FRESH_S = 20.0
 _SOON_S = 2.0
 _RETURN_S = 5.0
 _HOUR_S = 3_600.0
-_PATIENCE_S = 5.0  # for the first read of the contracts
+_TIMEOUT_S = 5.0  # for the first read of the contracts
 
 
 class ActiveTasks:
@@ -211,10 +211,10 @@ class ActiveTasks:
         self._rollouts.commands_changed()
         self._table.run_within(_SOON_S)
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The metrics of all tasks."""
         parts = (self.evidence, self._rollouts, self._changes, self._collectors, self._budgets, self._open_jobs)
-        return [figure for part in (*parts, self._summaries, self._table) for figure in part.figures()]
+        return [sample for part in (*parts, self._summaries, self._table) for sample in part.metrics()]
 
     def close(self) -> None:
         """Release the connections and threads."""
@@ -246,7 +246,7 @@ class ActiveTasks:
         if self._is_outdated:
             self._is_outdated = False
             self._cached_contracts.forget()
-        self._contracts = self._cached_contracts(_PATIENCE_S)
+        self._contracts = self._cached_contracts(_TIMEOUT_S)
 
     def _close_removed(self) -> None:
         close_removed(contract_history(self._site), self._alerting)

@@ -19,7 +19,7 @@ __all__ = ["OMITTED", "FoundError", "error_line", "find_error", "in_original_ord
 OMITTED = "[…]"  # This line stands for the lines that an excerpt leaves out.
 _LONGEST = 200  # characters of the result
 _EXAMINED = 400  # characters of each line
-_MOST_LINES = 2_000  # Only this many lines at the end are examined.
+_MAX_LINES = 2_000  # Only this many lines at the end are examined.
 _CARRIED_ON = 10  # A program that prints more ordinary lines than this after an error has probably survived it.
 _EARLIER = "\n\nEarlier output:\n"
 
@@ -112,7 +112,7 @@ def without_colours(text: str) -> str:
 
 def find_error(output: list[str]) -> FoundError:
     """Find the error in a program's output lines. `output` must not be empty."""
-    skipped = max(0, len(output) - _MOST_LINES)
+    skipped = max(0, len(output) - _MAX_LINES)
     found = _best([_without_margins(line) for line in output[skipped:]])
     return FoundError(found.text, skipped + found.first, skipped + found.last)
 

@@ -273,14 +273,15 @@ class Log(Protocol):
         state: str,
         text: str,
         about: str = "",
-        calm_s: float | None = None,
+        quiet_period_s: float | None = None,
         level: Level = "warning",
         **values: object,
     ) -> None:
         """Report a condition that is blocking the service. Call this each time that the condition is observed.
 
         The log prints it once, and then only occasional reminders. `about` distinguishes several instances of one
-        state. The condition clears after `calm_s` seconds without a report or, if that is None, when `ends` is called.
+        state. The condition clears after `quiet_period_s` seconds without a report or, if that is None, when `ends`
+        is called.
         """
 
     def ends(self, state: str, text: str = "", about: str = "", **values: object) -> None:
@@ -303,7 +304,7 @@ class LineLog:
         state: str,
         text: str,
         about: str = "",
-        calm_s: float | None = None,
+        quiet_period_s: float | None = None,
         level: Level = "warning",
         **values: object,
     ) -> None:

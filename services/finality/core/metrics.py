@@ -1,6 +1,6 @@
 """Defines the Prometheus metrics that services expose, with their types, help texts and labels.
 
-A worker has a `figures()` method, which another thread calls while the worker's loop is running. That method only
+A worker has a `metrics()` method, which another thread calls while the worker's loop is running. That method only
 reads, and its values may be one step old. Names follow Prometheus conventions: base units, and `_total` for counters.
 No label contains a job's name.
 """
@@ -11,10 +11,10 @@ from bisect import bisect_left
 from collections.abc import Mapping, Sequence
 from typing import Literal, NamedTuple
 
-__all__ = ["FIGURES", "Figure", "MetricDefinition", "Spread", "by_label"]
+__all__ = ["METRIC_DEFINITIONS", "MetricDefinition", "MetricSample", "Spread", "by_label"]
 
 
-class Figure(NamedTuple):
+class MetricSample(NamedTuple):
     """One metric sample. `labels` holds the label values in the order that the metric's `MetricDefinition` declares."""
 
     name: str
@@ -51,13 +51,13 @@ class Spread:
             self.add(max(wall_ns / 1e9 - timestamp / 1e3, 0.0))
 
 
-def by_label(name: str, counts: Mapping[str, float]) -> list[Figure]:
+def by_label(name: str, counts: Mapping[str, float]) -> list[MetricSample]:
     """Return one sample for each key. The mapping is copied atomically, because its owner may add a key at any time."""
-    return [Figure(name, count, (key,)) for key, count in sorted(dict(counts).items())]
+    return [MetricSample(name, count, (key,)) for key, count in sorted(dict(counts).items())]
 
 
 _PARTITION = ("partition",)
-FIGURES: Mapping[str, MetricDefinition] = {
+METRIC_DEFINITIONS: Mapping[str, MetricDefinition] = {
     # every service
     "finality_ready": MetricDefinition("gauge", "1 while the service is ready, 0 while it is starting or waiting"),
     "finality_last_step_timestamp_seconds": MetricDefinition(

@@ -166,7 +166,7 @@ class Collection(Generic[_T]):
         self, notes: Notes, ident: str, fields: dict[str, Any] | None, now: int, ends: int, via: Write | None
     ) -> None:
         if via is None:
-            notes.say(note_key(self.kind, ident), fields, now, ends)
+            notes.put_note(note_key(self.kind, ident), fields, now, ends)
         else:
             via(self.kind, ident, fields, ends)
 

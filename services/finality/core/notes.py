@@ -151,7 +151,7 @@ class Notes:
                 keys.pop(key, None)
         return ended
 
-    def say(self, key: bytes, says: dict[str, Any] | None, now: int, ends: int = 0, version: int = 1) -> None:
+    def put_note(self, key: bytes, says: dict[str, Any] | None, now: int, ends: int = 0, version: int = 1) -> None:
         """Write a document of shared state in memory, overriding all earlier values. A `says` of None deletes it.
 
         The write is then pending for every site's notes topic.

@@ -13,8 +13,8 @@ from finality.core.errors import DependencyError, UsageError
 __all__ = ["DocumentFile", "DocumentFiles", "Readable", "content_of", "folder_files", "read_files"]
 
 _ENDINGS = (".yaml", ".yml", ".json")
-_MOST_FILES = 10_000
-_MOST_BYTES = 2**22 + 1  # More than any parser accepts, so a truncated file is rejected as too long.
+_MAX_FILES = 10_000
+_MAX_BYTES = 2**22 + 1  # More than any parser accepts, so a truncated file is rejected as too long.
 
 
 class DocumentFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -27,7 +27,7 @@ class DocumentFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return self.name
 
 
-DocumentFiles = Annotated[list[DocumentFile], msgspec.Meta(min_length=1, max_length=_MOST_FILES)]
+DocumentFiles = Annotated[list[DocumentFile], msgspec.Meta(min_length=1, max_length=_MAX_FILES)]
 Readable = Path | DocumentFile
 
 
@@ -44,7 +44,7 @@ def read_files(paths: Iterable[Path], expected: str = "a file or folder that exi
     found = []
     for path in paths:
         try:
-            found.append(DocumentFile(str(path), content_of(path, _MOST_BYTES)))
+            found.append(DocumentFile(str(path), content_of(path, _MAX_BYTES)))
         except OSError as error:
             raise DependencyError(f"{path} cannot be read: {error.strerror}; specify {expected}") from None
     return found
@@ -56,9 +56,9 @@ def folder_files(paths: Sequence[Path]) -> list[DocumentFile]:
     Raises `UsageError` for none or too many.
     """
     files = list(dict.fromkeys(_files_of(paths)))
-    if not files or len(files) > _MOST_FILES:
+    if not files or len(files) > _MAX_FILES:
         raise UsageError(
-            f"{paths[0]} has {len(files):,} files ending in {', '.join(_ENDINGS)}; use 1 to {_MOST_FILES:,}"
+            f"{paths[0]} has {len(files):,} files ending in {', '.join(_ENDINGS)}; use 1 to {_MAX_FILES:,}"
         )
     return read_files(files)
 

@@ -12,7 +12,7 @@ from queue import Empty, SimpleQueue
 from types import FrameType
 
 from finality.core.errors import FinalityError
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.host.health import HostPulse
 from finality.host.runner import Runner
 from finality.host.watchdog import TIMEOUT_S, Watchdog
@@ -32,7 +32,7 @@ _WAKE_S = 0.5  # A signal that is delivered to another thread does not interrupt
 class Host:
     """Runs components until a signal arrives or one of them fails. `form` is the log format, text or json.
 
-    `figures` returns further metrics of the process. `timeout_s` returns the watchdog's limit for a step, or 0 for
+    `metrics` returns further metrics of the process. `timeout_s` returns the watchdog's limit for a step, or 0 for
     none. `is_on_trial` is set while reloaded settings are being tested, so a component that starts then is on trial
     too.
     """
@@ -45,7 +45,7 @@ class Host:
         self._runners: list[Runner] = []
         self._failed: Runner | None = None
         self._is_draining = self.is_on_trial = False
-        self.figures: Callable[[], list[Figure]] = list
+        self.metrics: Callable[[], list[MetricSample]] = list
         self.timeout_s: Callable[[], float] = lambda: TIMEOUT_S
         self._watchdog = Watchdog(self.runners, lambda: self.timeout_s(), self._give_up)  # noqa: PLW0108
         self._stuck: set[Runner] = set()
@@ -87,7 +87,7 @@ class Host:
         """
         limit_arenas()
         LOGINS.is_service = True
-        main.metrics.more = lambda: [*self._watchdog.figures(), *self.figures()]
+        main.metrics.more = lambda: [*self._watchdog.metrics(), *self.metrics()]
         signal.signal(signal.SIGHUP, self._on_hangup)
         if http:
             metrics = MergedMetrics(lambda: [runner.metrics for runner in self.runners()])
@@ -152,7 +152,9 @@ class Host:
         """Log the failure. In text format, only the component is named, because the command's last line gives the
         cause.
         """
-        code, write = getattr(error, "exit_code", 1), runner.log.write  # A stuck thread may hold the log's lock.
+        # A stuck thread may hold the log's lock.
+        code = getattr(error, "exit_code", 1)
+        write = runner.log.write
         if self._form == "json":
             text = str(error) if isinstance(error, FinalityError) else f"unexpected {type(error).__name__}"
             write("error", "failed", text, {"exit_code": code})

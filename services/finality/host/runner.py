@@ -210,7 +210,8 @@ class Runner:
     def _await_restart(self, error: Exception) -> None:
         text = f"the {self.name} has failed and will be restarted: {describe_error(error)}"
         FAILURES.report(COMPONENT_FAILED, self.name, text)
-        self.phase, self.is_idle = Phase.BUILDING, True
+        self.phase = Phase.BUILDING
+        self.is_idle = True
         self.metrics.forget()
         self.pulse.restart()
         self.pulse.wait(text)

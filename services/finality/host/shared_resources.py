@@ -52,7 +52,8 @@ class Shared:
         self._users = 0
         self._lock = threading.Lock()
         # Connecting can take seconds. Separate locks keep that from delaying the users of another resource.
-        self._notes_lock, self._active_lock = threading.Lock(), threading.Lock()
+        self._notes_lock = threading.Lock()
+        self._active_lock = threading.Lock()
         self._index: JobIndex | None = None
         self._notes: NotesHub | None = None
         self._active: ActiveSiteCheck | None = None
@@ -92,7 +93,8 @@ class Shared:
 
     def adopt(self, context: Context, kept: dict[str, object], receivers: Collection[str], reconnects: bool) -> None:
         """Switch to new settings. With `reconnects`, all components must be closed, and the resources are recreated."""
-        self.context, self.kept = context, kept
+        self.context = context
+        self.kept = kept
         self.renewed |= dict.fromkeys(receivers, time.time_ns() // 10**6)
         if reconnects:
             self._close_resources()

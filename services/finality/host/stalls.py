@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from weakref import WeakKeyDictionary
 
 from finality.core.alerts import COMPONENT_FAILED, COMPONENT_STALLED
-from finality.core.metrics import Figure, by_label
+from finality.core.metrics import MetricSample, by_label
 from finality.core.progress import Work
 from finality.kafka.client.shared_clients import renew_shared_clients
 from finality.runtime.failure_alerts import FAILURES
@@ -28,7 +28,7 @@ __all__ = ["StallWatch"]
 # or while it loads a state. A stage that backs off, or waits for Redis or another stage, is not rebuilt. The second
 # voter in `voters` waits one timeout longer than the first, and so on.
 _ALERT_S = 180.0
-_MOST_DOUBLINGS = 3  # The time between two rebuilds grows to eight times the timeout.
+_MAX_DOUBLINGS = 3  # The time between two rebuilds grows to eight times the timeout.
 # The probes of Kafka are half a timeout apart.
 _ANSWERS = 2  # Kafka must answer this often in a row, so that the stage's own clients can recover from an outage first.
 _QUOTED = 200  # An alert's text is cut, so only this many characters of a cause are compared.
@@ -67,7 +67,7 @@ class StallWatch:
         self._rebuilds: Counter[str] = Counter()
         self._waiting_s: dict[str, float] = {}
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the metrics of the stages' progress."""
         waiting_s = self._waiting_s
         return [
@@ -158,4 +158,4 @@ def _seconds(waiting: Waiting) -> float:
 
 
 def _backoff(rebuilds: int) -> int:
-    return 1 << min(rebuilds, _MOST_DOUBLINGS)
+    return 1 << min(rebuilds, _MAX_DOUBLINGS)

@@ -21,7 +21,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from finality.core.errors import Failed
-from finality.core.metrics import Figure, by_label
+from finality.core.metrics import MetricSample, by_label
 from finality.host.runner import Interrupted, Phase, Runner
 from finality.runtime.service_log import SERVICE_LOG
 
@@ -30,9 +30,11 @@ __all__ = ["TIMEOUT_S", "Watchdog"]
 TIMEOUT_S = 60.0
 _TICK_S = 0.5
 # During a write to the job index, a step's time counts from the start of its latest statement.
-_INTERRUPT, _RESTART = 1.5, 2.0  # Multiples of the step's time limit.
+# Multiples of the step's time limit.
+_INTERRUPT = 1.5
+_RESTART = 2.0
 _FIRST_STEP = 10  # The first step may load a saved state.
-_MOST_DOUBLINGS = 4  # Interruptions raise a step's limit to at most 16 times the timeout.
+_MAX_DOUBLINGS = 4  # Interruptions raise a step's limit to at most 16 times the timeout.
 _CLOSING_S = 30.0
 _FRAMES = 14
 
@@ -84,7 +86,7 @@ class Watchdog:
             sentinel.kill()
             sentinel.wait()
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the watchdog's metrics."""
         stuck = {runner.name: int(watch.stage > 0) for runner, watch in self._watches.items()}
         interrupts = {name: self._interrupts[name] for name in (*stuck, *self._interrupts)}
@@ -101,7 +103,8 @@ class Watchdog:
             age_s = runner.pulse.age_s
             is_watched = timeout_s > 0 and runner.phase in (Phase.STEPPING, Phase.CLOSING)
             if not is_watched or age_s < watch.stuck_s:
-                watch.stuck_s, watch.stage = 0.0, 0
+                watch.stuck_s = 0.0
+                watch.stage = 0
                 runner.stage.stuck_s = 0.0
                 continue
             watch.stuck_s = min(watch.stuck_s + _TICK_S, age_s)
@@ -160,7 +163,7 @@ def _limit_s(runner: Runner, timeout_s: float, interrupts: int) -> float:
 
     Each interruption doubles it, so that a step which is only slow eventually completes.
     """
-    limit_s = timeout_s * 2.0 ** min(interrupts, _MOST_DOUBLINGS)
+    limit_s = timeout_s * 2.0 ** min(interrupts, _MAX_DOUBLINGS)
     if runner.phase is Phase.CLOSING:
         return max(limit_s, _CLOSING_S)
     return limit_s if runner.pulse.has_stepped else limit_s * _FIRST_STEP

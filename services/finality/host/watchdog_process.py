@@ -47,7 +47,9 @@ def main(parent: int, form: str) -> None:
             beats = os.read(0, 65_536).split()
             if not beats:
                 return
-            limit_s, silent_s, sent = float(beats[-1]), 0.0, 0
+            limit_s = float(beats[-1])
+            silent_s = 0.0
+            sent = 0
         elif limit_s and not _is_stopped(parent):
             silent_s += _TICK_S
             if sent == 0 and silent_s >= limit_s:

@@ -16,6 +16,7 @@ from finality.core.log.read_entries import leads_to
 from finality.core.records import Record
 from finality.core.results.job_table import Checkpoint, encode_checkpoint
 from finality.core.results.success_rate import Achieved
+from finality.index.run_merging import inherit
 from finality.index.write_index import Change, Ended, IndexWriter, change_of, count_ended
 from finality.kafka.client.read_to_end import read_to_end, start_offsets
 from finality.site.open_site import OpenSite
@@ -54,10 +55,13 @@ class Backfill:
         past: list[Change] = []
         requests: list[Change] = []
         ended: dict[Ended, Achieved] = {}
-        tip, offset, count = self._place.tip, self._place.offset, 0
+        tip = self._place.tip
+        offset = self._place.offset
+        count = 0
         while records and self._place.tip.index - tip.index < _ENTRIES:
             record = records.pop()
-            offset, count = record.offset, count + 1
+            offset = record.offset
+            count = count + 1
             entries = leads_to(record, tip.stream, tip.index, tip.chain)
             if entries:
                 tip = replace(tip, index=entries[0].number - 1, chain=entries[0].previous)
@@ -70,7 +74,7 @@ class Backfill:
                     change.run.certified_ms = change.changed
                     past.append(change)
                     count_ended(ended, change.run)
-                    changes.setdefault(change.run.job, change).run.inherit(change.run)
+                    inherit(changes.setdefault(change.run.job, change).run, change.run)
         place = Checkpoint("", offset, tip)
         earlier = [changes.pop(job).run for job in list(changes) if self._writer.is_proven(job)]
         position = {self._partition: encode_checkpoint(place) if count else b""}
@@ -84,13 +88,16 @@ class Backfill:
 
     def _first_time(self) -> int:
         """The time of the record at the position, which is the oldest one once the backfill has finished."""
-        site, offset = self._site, self._place.offset
+        site = self._site
+        offset = self._place.offset
         records = read_to_end(site.kafka, site.names.topic("log"), self._partition, offset, upto=offset + 1)
         return max((record.timestamp for record in records), default=0)
 
     def _fetch(self) -> list[Record]:
         """The records just before the position, or none at the start of the retained log."""
-        site, partition, end = self._site, self._partition, self._place.offset
+        site = self._site
+        partition = self._partition
+        end = self._place.offset
         topic = site.names.topic("log")
         begin = max(start_offsets(site.kafka, topic, (partition,))[partition], end - self._count)
         try:

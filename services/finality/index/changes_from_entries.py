@@ -12,7 +12,8 @@ from finality.core.heartbeat_probe import PROBE_PREFIX
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.job_table import LatestEntry
 from finality.core.results.success_rate import Achieved
-from finality.index.runs import RUN_ENTRY_KINDS, Run, decode_run
+from finality.index.run_merging import decode_run
+from finality.index.runs import RUN_ENTRY_KINDS, StoredRun
 
 __all__ = ["Change", "Ended", "Mark", "change_of", "count_ended", "ended_of", "is_indexed", "remembered"]
 
@@ -40,12 +41,12 @@ class Change(NamedTuple):
     partition: int
     number: int
     changed: int
-    said: Run
+    said: StoredRun
     entry: bytes
     proof: CertifiedEntry | None
 
     @property
-    def run(self) -> Run:
+    def run(self) -> StoredRun:
         """The run as this entry describes it. This is an alias of the field `said`, whose name was released."""
         return self.said
 
@@ -81,7 +82,7 @@ class Ended(NamedTuple):
     contract: str
 
 
-def ended_of(said: Run) -> tuple[Ended, Achieved] | None:
+def ended_of(said: StoredRun) -> tuple[Ended, Achieved] | None:
     """Return an entry's contribution to the counts of met and missed contracts, or None if it has none."""
     if said.kind != "outcome" or said.contract[0] in ("", BUILT_IN) or said.is_rerun or not said.time:
         return None
@@ -130,7 +131,7 @@ def remembered(
     return Change(partition, word.index, changed, decode_run(entry), entry, None)
 
 
-def count_ended(ended: dict[Ended, Achieved], run: Run) -> None:
+def count_ended(ended: dict[Ended, Achieved], run: StoredRun) -> None:
     """Add an entry's contribution to the counts of met and missed contracts."""
     if (found := ended_of(run)) is not None:
         place, more = found

@@ -16,7 +16,7 @@ from finality.core.event import DELAYED, ENDED
 from finality.core.jobs.entry_flags import GAP_IN_REPORTS, HISTORY
 from finality.index.find_runs import RunQuery
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = ["clock_hint"]
 
@@ -28,7 +28,7 @@ _COMPARED_RUNS = 10
 _COLLECTED = frozenset({"dbt", "github", "gitlab", "google-borg", "jenkins", "kubernetes", "slurm", "temporal"})
 
 
-def clock_hint(run: Run, index: Callable[[], IndexReader | None] = lambda: None) -> str:
+def clock_hint(run: StoredRun, index: Callable[[], IndexReader | None] = lambda: None) -> str:
     """Return a sentence about the sender's clock, or "". `index` is called only if an earlier run must confirm it."""
     if run.miss != "EXPIRED" or run.phase in ENDED or run.origin[1] in _COLLECTED:
         return ""
@@ -45,14 +45,14 @@ def clock_hint(run: Run, index: Callable[[], IndexReader | None] = lambda: None)
     )
 
 
-def _lag(run: Run) -> int:
+def _lag(run: StoredRun) -> int:
     """Return how long after its own start or creation a run was first stored, in ns, or 0 if that is unknown."""
     began = run.start_ns or run.created_ns
     is_known = run.stored not in ("", "0") and began and HISTORY not in run.marks
     return int(run.stored) - began if is_known else 0
 
 
-def _is_confirmed(run: Run, index: Callable[[], IndexReader | None]) -> bool:
+def _is_confirmed(run: StoredRun, index: Callable[[], IndexReader | None]) -> bool:
     """Whether an earlier run of the series on the same host was stored at another time, and equally late."""
     query = RunQuery(run.tenant, _COMPARED_RUNS, run.group, until=run.began, newest_first=True)
     with suppress(DependencyError):  # A hint is not worth a failed request or a late notification.
@@ -61,7 +61,7 @@ def _is_confirmed(run: Run, index: Callable[[], IndexReader | None]) -> bool:
     return False
 
 
-def _has_same_lag(run: Run, earlier: Run) -> bool:
+def _has_same_lag(run: StoredRun, earlier: StoredRun) -> bool:
     senders = {(one.member.instance, one.labels.get("host")) for one in (run, earlier)}
     is_equal = abs(_lag(earlier) - _lag(run)) <= _TOLERANCE
     return len(senders) == 1 and is_equal and int(earlier.stored) < int(run.stored) - _MINUTE

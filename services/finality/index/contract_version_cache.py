@@ -20,7 +20,9 @@ class SplitLabels:
     """A cache of contract versions. It reads the new commands whenever a version is unknown."""
 
     def __init__(self, site: OpenSite) -> None:
-        self._site, self._tail, self._clock = site, ControlTail(), SystemClock()
+        self._site = site
+        self._tail = ControlTail()
+        self._clock = SystemClock()
         self._labels: dict[str, tuple[str, ...]] = {"": ()}
         self._documents: dict[str, bytes] = {}
         self._contracts: dict[str, Contract] = {}

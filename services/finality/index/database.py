@@ -15,6 +15,7 @@ import msgspec
 from finality.core.errors import DependencyError, Retry
 
 __all__ = [
+    "UNAVAILABLE",
     "Candidates",
     "Database",
     "IndexDamaged",
@@ -25,6 +26,8 @@ __all__ = [
     "placeholders",
     "sql_list",
 ]
+
+UNAVAILABLE = "the job index in PostgreSQL is unavailable, but events are still accepted"
 
 
 class IndexUnusable(DependencyError):
@@ -54,9 +57,6 @@ class Rows(Protocol):
 
     def fetchone(self) -> Any:
         """The next row, or None."""
-
-    def fetchmany(self, size: int, /) -> list[Any]:
-        """Up to `size` rows."""
 
     def fetchall(self) -> list[Any]:
         """The remaining rows."""

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from finality.index.database import Database, placeholders
 from finality.index.job_query import DUE, MISS, OPEN, RERUNS, JobQuery
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = ["HOUR", "KIND", "Kind", "Where", "count_by_contract", "count_by_outcome", "is_of_kind", "kind_where"]
 
@@ -31,7 +31,7 @@ class Kind(NamedTuple):
     phase: str
 
     @classmethod
-    def of(cls, run: Run) -> Kind:
+    def of(cls, run: StoredRun) -> Kind:
         """The kind of a job with this latest entry."""
         flags = DUE * (not run.outcome and run.due) | MISS * bool(run.miss)
         contract = RERUNS if run.is_rerun else run.contract[0]
@@ -54,7 +54,8 @@ def kind_where(query: JobQuery) -> Where:
     equal = {name: value for name in ("tenant", "source", "contract") if (value := getattr(query, name))}
     if query.outcome:
         equal["outcome"] = "" if query.outcome == OPEN else query.outcome
-    conditions, values = ["jobs > 0", *(f"{name} = ?" for name in equal)], list(equal.values())
+    conditions = ["jobs > 0", *(f"{name} = ?" for name in equal)]
+    values = list(equal.values())
     if query.tenants is not None:
         conditions.append(f"tenant in ({placeholders(query.tenants)})")
         values += sorted(query.tenants)
@@ -80,7 +81,8 @@ def count_by_outcome(base: Database, query: JobQuery) -> Counter[str]:
         return Counter(dict(base.execute(sql, kinds.values).fetchall()))
     since = -_LATEST if query.since is None else query.since
     until = _LATEST if query.until is None else query.until
-    first, last = max(1, -(-since // HOUR)), until // HOUR
+    first = max(1, -(-since // HOUR))
+    last = until // HOUR
     spans: list[tuple[int, int]] = [(since, until)]
     found: Counter[str] = Counter()
     if first < last and query == JobQuery(query.tenants, since=query.since, until=query.until, order=query.order):

@@ -25,7 +25,7 @@ __all__ = [
 ]
 
 _LATEST = 2**63 - 1
-_MOST_KINDS = 300  # More kinds than this are not queried one by one.
+_MAX_KINDS = 300  # More kinds than this are not queried one by one.
 _UNGROUPED = " and series is null"
 _COMMON = 2_000  # A label that more jobs have narrows a search less than a text does.
 _LOOKED_AT = 10_000  # the number of newest jobs that are scanned first
@@ -64,7 +64,9 @@ _ORDERS = {
 
 def find_jobs(base: Database, query: JobQuery, limit: int, after: Cursor | None) -> list[Found]:
     """Return the newest jobs that match a query, starting after a cursor."""
-    where, order, after = kind_where(query), _ORDERS[query.order], after or Cursor(_LATEST, 0)
+    where = kind_where(query)
+    order = _ORDERS[query.order]
+    after = after or Cursor(_LATEST, 0)
     kinds = _few_kinds(base, query, where)
     if kinds == [] or (query.series and query.ungrouped):
         return []
@@ -109,7 +111,8 @@ class _Search(NamedTuple):
 
     def among_newest(self, after: Cursor, limit: int) -> tuple[list[Found], Cursor | None]:
         """The matches among the newest jobs, and the last job that was scanned, or None if there are no older ones."""
-        order, tables = self.order, f"jobs indexed by {self.order.index_of_all}"
+        order = self.order
+        tables = f"jobs indexed by {self.order.index_of_all}"
         sql = f"{order.select} {tables} where {order.behind} {order.newest_first} limit 1 offset ?"
         last = self.base.execute(sql, (*after, _LOOKED_AT - 1)).fetchone()
         found = self.among(tables, f"({order.column}, jobs.id) >= (?, ?)", last or (0, 0), after, limit)
@@ -121,8 +124,8 @@ def _few_kinds(base: Database, query: JobQuery, where: Where) -> list[int] | Non
     is_filtered = query.tenant or query.source or query.contract or query.outcome or query.owing or query.unmet
     if query.tenants is None and not is_filtered:
         return None
-    rows = base.execute(f"select id from kinds where {where.sql} limit {_MOST_KINDS + 1}", where.values).fetchall()
-    return [kind for (kind,) in rows] if len(rows) <= _MOST_KINDS else None
+    rows = base.execute(f"select id from kinds where {where.sql} limit {_MAX_KINDS + 1}", where.values).fetchall()
+    return [kind for (kind,) in rows] if len(rows) <= _MAX_KINDS else None
 
 
 def _by_kind(

@@ -18,8 +18,10 @@ _LATEST = 2**63 - 1
 class RunQuery(NamedTuple):
     """A query for the runs of a series or a contract. Set either `series` or `contract`.
 
-    `since` and `until` are inclusive bounds on `Run.began`. Each of `labels` is `name=value`. If `outcomes` is set,
-    only runs with one of them match, where "" means open. If `member` is set, only the runs of the series whose member
+    `since` and `until` are inclusive bounds on `StoredRun.began`. Each of `labels` is `name=value`.
+
+    If `outcomes` is set, only runs with one of them match, where "" means open.
+    If `member` is set, only the runs of the series whose member
     overlaps it match; it cannot be combined with `labels`. `tie` orders that member's runs that have the same time.
     """
 
@@ -55,7 +57,8 @@ def find_runs(base: Database, query: RunQuery) -> list[tuple[int, str]]:
         values += query.outcomes
     if query.labels:
         tagged = base.with_tags([tag_of(label) for label in query.labels])
-        tables, where = tagged.tables, f"{where} and {tagged.condition}"
+        tables = tagged.tables
+        where = f"{where} and {tagged.condition}"
         values += tagged.values
     order = "at desc, key desc" if query.newest_first else "at, key"
     sql = f"select jobs.id, key from {tables} where {where} and at between ? and ? order by {order} limit ?"

@@ -74,7 +74,7 @@ class SeriesRow(NamedTuple):
 
 
 class RecentRun(NamedTuple):
-    """A run of a series. `began` and `took` are as in `Run`, and `is_miss` says that it counts as missed."""
+    """A run of a series. `began` and `took` are as in `StoredRun`, and `is_miss` says that it counts as missed."""
 
     key: str
     state: RunState

@@ -297,7 +297,8 @@ def follow_partitions(
     site: OpenSite, writer: IndexWriter, partitions: Sequence[int], tell: Tell, other: Other
 ) -> LogFollower:
     """Create a follower of some partitions that resumes from the position in the writer's index."""
-    known, ends = writer.marks(), end_offsets(site.kafka, site.names.topic("log"), partitions)
+    known = writer.marks()
+    ends = end_offsets(site.kafka, site.names.topic("log"), partitions)
     starts: dict[int, LogStart | None] = {}
     for partition in partitions:
         mark = decode_checkpoint(known.get(partition, b""), view_of(site, partition).tip.stream)

@@ -17,7 +17,8 @@ from finality.index.packed_entries import intact, unpack
 from finality.index.past_entries import period_time, write_past
 from finality.index.places import bounded_time, changed_ms
 from finality.index.recoveries import ChangedJob
-from finality.index.runs import Run, decode_run
+from finality.index.run_merging import decode_run, encode_inherited
+from finality.index.runs import StoredRun
 from finality.index.search_text import searchable, shares_texts
 from finality.index.series_table import refresh_series
 from finality.index.timeline.adapter.executions import ContractOf, attempt_of
@@ -68,7 +69,7 @@ class Job(msgspec.Struct, gc=False):
 
     id: int
     place: int
-    run: Run
+    run: StoredRun
     entry: Entry
     stored: _Stored | None = None
     is_irregular: bool = False
@@ -101,12 +102,14 @@ class JobBatch:
             self.load([key])
         return self._jobs[key]
 
-    def put(self, run: Run, place: int, entry: Entry) -> Job:
+    def put(self, run: StoredRun, place: int, entry: Entry) -> Job:
         """Insert a job, or replace its latest entry."""
         if (job := self.get(run.job)) is None:
             self._last_id += 1
             job = self._jobs[run.job] = Job(self._last_id, place, run, entry)
-        job.run, job.place, job.entry = run, place, entry
+        job.run = run
+        job.place = place
+        job.entry = entry
         self._changed[job.id] = job
         if run.uncounted:
             job.is_irregular = True
@@ -115,15 +118,16 @@ class JobBatch:
 
     def keep_as_past(self, job: Job) -> None:
         """Save the job's current entry in the table `past` before it is replaced, because reports need it."""
-        run, entry = job.run, job.entry
+        run = job.run
+        entry = job.entry
         job.is_irregular = True
-        self._past.append((job.id, entry.number, period_time(run), job.place, entry.entry, run.encode_inherited()))
+        self._past.append((job.id, entry.number, period_time(run), job.place, entry.entry, encode_inherited(run)))
 
     def keep_as_undone(self, job: Job) -> None:
         """Save the job's current entry in the table `undone`, so that alerting still sees a miss that is
         later cleared.
         """
-        self._undone.append((job.id, *job.entry, job.run.encode_inherited(), job.place))
+        self._undone.append((job.id, *job.entry, encode_inherited(job.run), job.place))
 
     def add_rerun(self, key: str, original: Job) -> None:
         """Record that a job counts as an attempt of another."""
@@ -154,7 +158,7 @@ class JobBatch:
             job.run.certified_ms = changed_ms(job.place)
             at = bounded_time(job.run, job.run.began, job.place)
             values, job.stored = _columns(job, at, kind, kind_ids[kind], series_ids.get(name), is_shared)
-            entry = (*job.entry, job.run.encode_inherited(), job.id)
+            entry = (*job.entry, encode_inherited(job.run), job.id)
             if before is None:
                 rows[_INSERT].append((*values, job.run.job))
                 rows[_INSERT_ENTRY].append(entry)
@@ -233,7 +237,8 @@ def _ids(
     base: Database, table: str, columns: str, keys: Collection[_Key], extra: str, extra_of: Callable[[_Key], object]
 ) -> dict[_Key, int]:
     """Return the IDs of the rows with these values in `columns`. Missing rows are created, with a value for `extra`."""
-    names, ordered = columns.split(", "), sorted(keys)
+    names = columns.split(", ")
+    ordered = sorted(keys)
     sql = f"select id from {table} where {' and '.join(f'{name} = ?' for name in names)}"
     results = zip(ordered, base.execute_each(sql, ordered), strict=True)
     ids = {key: row[0] for key, found in results if (row := found.fetchone())}

@@ -30,15 +30,15 @@ from finality.core.alerts import COMPONENT_FAILED
 from finality.core.errors import DependencyError, FinalityError, IntegrityFault, Retry, UsageError
 from finality.core.interfaces import Clock
 from finality.core.log.read_entries import CertifiedEntry
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.progress import Work
 from finality.index.catch_up_status import CATCHING_UP, Backlog
-from finality.index.database import IndexDamaged, IndexPending, IndexUnusable
+from finality.index.database import UNAVAILABLE, IndexDamaged, IndexPending, IndexUnusable
 from finality.index.file_errors import write_error
 from finality.index.follow_log import LogFollower, follow_site
 from finality.index.index_file import IndexFile
 from finality.index.past_entries import complete_since
-from finality.index.postgres.shared_index import UNAVAILABLE, SharedIndex
+from finality.index.postgres.shared_index import SharedIndex
 from finality.index.read_index import IndexReader
 from finality.index.write_index import Change
 from finality.runtime.failure_alerts import FAILURES, describe_error
@@ -49,7 +49,7 @@ from finality.site.open_site import OpenSite, open_site
 __all__ = ["JobIndex", "Subscriber"]
 
 _LOOK_S = 30.0  # between two checks for new topics while the log is idle
-_PATIENCE_S = 2.0
+_TIMEOUT_S = 2.0
 _REOPEN_S = 5.0
 _PENDING_S = 60.0  # An index that waits for its indexers for longer than this has failed.
 _SUBJECT = "index"
@@ -127,7 +127,8 @@ class JobIndex:
     def step(self) -> int:
         """Index a few log records and return their number. Raises `DependencyError` while Kafka is unreachable."""
         with self._lock:
-            running, is_mine = self._running or Future(), self._running is None
+            running = self._running or Future()
+            is_mine = self._running is None
             self._running = running
         if not is_mine:
             return running.result()
@@ -166,12 +167,12 @@ class JobIndex:
         """The monotonic time at which the brokers last reported the end of the log."""
         return self._progress.heard_s
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The metrics of the index."""
         _, behind, _, rows, _ = self._progress
         if rows is None:
             return []
-        return [Figure("finality_index_rows_total", rows), Figure("finality_index_lag_records", behind)]
+        return [MetricSample("finality_index_rows_total", rows), MetricSample("finality_index_lag_records", behind)]
 
     def close(self) -> None:
         """Release files and connections. No step may be running."""
@@ -275,7 +276,8 @@ class JobIndex:
 
     def _publish_progress(self, follower: LogFollower, count: int) -> None:
         """Update the progress that other threads read. `count` records were indexed since the last call."""
-        behind, backlog = follower.behind(), self._backlog
+        behind = follower.behind()
+        backlog = self._backlog
         backlog.update(count, behind, follower.entries_behind())
         is_far_behind = backlog.is_far or follower.is_holding
         self._progress = _Progress(follower.leads(), behind, follower.heard_s(), follower.rows, is_far_behind)
@@ -295,14 +297,16 @@ class JobIndex:
             if fault.name != "RETENTION_OVERTOOK":
                 raise
             raise Retry(f"the job index needs a saved state to start from: {fault.detail}") from None
-        self._looked, self._has_opened = self._now_s(), True
+        self._looked = self._now_s()
+        self._has_opened = True
         return self._follower
 
     def _restart(self) -> None:
         if self._follower is not None:
             self._follower.close()
         self._follower, self._progress, self._started = None, _Progress(), []
-        self._backlog, self.jobs.catching_up = Backlog(), CATCHING_UP
+        self._backlog = Backlog()
+        self.jobs.catching_up = CATCHING_UP
 
     def _has_moved(self) -> bool:
         """Whether the site now uses other topics than the ones being read."""
@@ -310,7 +314,7 @@ class JobIndex:
             return False
         self._looked = self._now_s()
         with suppress(DependencyError):
-            return open_site(self._context, self._name, patience_s=_PATIENCE_S).names != self.opened().names
+            return open_site(self._context, self._name, timeout_s=_TIMEOUT_S).names != self.opened().names
         return False
 
     def _publish(self, changes: Sequence[Change], numbers: Mapping[int, int]) -> None:

@@ -13,7 +13,9 @@ __all__ = ["CURSOR", "DUE", "MISS", "OPEN", "RERUNS", "Cursor", "JobQuery", "dec
 
 OPEN = "OPEN"  # the outcome filter for jobs without an outcome
 RERUNS = "(rerun)"  # replaces the contract in the `Kind` of a rerun; no contract can have this name
-DUE, MISS = 1, 2  # The flags of a `Kind`: its jobs are open with an overdue requirement, or they are misses.
+# The flags of a `Kind`: its jobs are open with an overdue requirement, or they are misses.
+DUE = 1
+MISS = 2
 _ENCODED = re.compile(r"%[0-9A-Fa-f]{2}")
 _IN_KEYS = "-._~:@!$'()*+,;=/"
 CURSOR = "^[0-7][0-9a-f]{15}-[0-9a-f]{1,12}$"
@@ -39,11 +41,11 @@ class JobQuery(NamedTuple):
     - `since`, `until`: bounds on the time when it ended, in ns UTC. `until` is excluded.
     - `text`: any part of its key.
     - `phrase`: the same search as `searchable` text, which may instead be part of its name, series or message.
-    - `series`: see `Run.group`. `ungrouped` selects the jobs that are in no series.
+    - `series`: see `StoredRun.group`. `ungrouped` selects the jobs that are in no series.
     - `labels`: each as `name=value`.
     - `parent`: the key of its parent job.
     - `unmet`: it is a miss or overdue.
-    - `order`: by latest change, or by event time (`Run.began`).
+    - `order`: by latest change, or by event time (`StoredRun.began`).
     - `hidden`: the tenant and name of each series whose runs are left out. Counts ignore it.
     """
 

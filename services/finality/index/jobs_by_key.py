@@ -16,7 +16,7 @@ from finality.index.database import Candidates, Database, placeholders, sql_list
 from finality.index.filter_groups import Where, is_of_kind
 from finality.index.find_jobs import outside_series
 from finality.index.rows import Row, rows_by_id
-from finality.index.runs import decode_run
+from finality.index.run_merging import decode_run
 from finality.index.search_text import searchable
 from finality.index.series_table import find_series_id
 from finality.index.waiting_reasons import standing_miss_of

@@ -18,7 +18,7 @@ from finality.index.past_entries import period_time
 from finality.index.places import bounded_time
 from finality.index.recoveries import ChangedJob, Recoveries
 from finality.index.rows import kept_rows
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.series_table import find_series_id
 from finality.index.timeline.adapter.executions import ContractOf, execution_of, is_plain, split_runs
 from finality.index.timeline.records import EmptySlot, Execution
@@ -38,11 +38,11 @@ class _StoredRun(NamedTuple):
 
     job: int
     number: int
-    run: Run
+    run: StoredRun
     series: int | None
     at: int
     execution: Execution
-    first_miss: Run | None = None  # its first entry that was a miss
+    first_miss: StoredRun | None = None  # its first entry that was a miss
 
 
 def judge_jobs(base: Database, changed: Sequence[ChangedJob], contract_of: ContractOf) -> set[tuple[int, str]]:

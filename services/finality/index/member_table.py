@@ -13,7 +13,7 @@ from finality.index.timeline.standing import HEALTHY, RunState, Standing, standi
 from finality.index.verdict_table import decode_verdict
 
 __all__ = [
-    "MOST_MEMBERS",
+    "MAX_MEMBERS",
     "Health",
     "MemberRow",
     "current_members",
@@ -25,7 +25,7 @@ __all__ = [
     "standing_after",
 ]
 
-MOST_MEMBERS = 1_000  # A series is judged by this many of its latest members, and as many failing ones.
+MAX_MEMBERS = 1_000  # A series is judged by this many of its latest members, and as many failing ones.
 _MAX_DISMISSED = 1_000  # A member's status passes over this many misses that an excuse or a pause covers.
 _OWN = "where series = ? and member = ?"
 _RUNS = f"from jobs indexed by jobs_by_member {_OWN}"
@@ -175,12 +175,12 @@ def _members(base: Database, series: int) -> list[MemberRow]:
 
 
 def _members_of_each(base: Database, series: Sequence[int]) -> list[list[MemberRow]]:
-    results = base.execute_each(f"{_MEMBERS} {_NEWEST} limit ?", [(one, MOST_MEMBERS) for one in series])
+    results = base.execute_each(f"{_MEMBERS} {_NEWEST} limit ?", [(one, MAX_MEMBERS) for one in series])
     each = [found.fetchall() for found in results]
     older = f"{_MEMBERS} and missed is not null and (at, place) < (?, ?) {_NEWEST} limit ?"
     for one, rows in zip(series, each, strict=True):
-        if len(rows) == MOST_MEMBERS:
-            rows.extend(base.execute(older, (one, *rows[-1][:2], MOST_MEMBERS)))
+        if len(rows) == MAX_MEMBERS:
+            rows.extend(base.execute(older, (one, *rows[-1][:2], MAX_MEMBERS)))
     return [list(map(MemberRow._make, rows)) for rows in each]
 
 
@@ -192,7 +192,8 @@ def _aged(base: Database, series: int, rows: Sequence[MemberRow]) -> set[str]:
     if not rows or rows[0].at - min(row.started or row.at for row in rows) < SILENCE:
         return set()
     activity = Activity.of(partial(_latest_start, base, series), rows[0].at)
-    ran, aged = _Overlaps([row for row in rows if row.started]), set()
+    ran = _Overlaps([row for row in rows if row.started])
+    aged = set()
     for row in rows:
         owners = [row] if row.started else list(ran.of(row)) or [row]
         is_silent = all(activity.has_aged(owner.started or owner.at, owner.until) for owner in owners)

@@ -1,4 +1,4 @@
-"""Decodes only the fields that decide whether an entry must be written, in half the time of a whole `Run`."""
+"""Decodes only the fields that decide whether an entry must be written, in half the time of a whole `StoredRun`."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _EMPTY = msgspec.Raw(b"{}")
 
 
 class EntryHead(msgspec.Struct, gc=False):
-    """A subset of the fields of `Run`. Those from `name` on are all that a delta or an outcome can inherit."""
+    """A subset of the fields of `StoredRun`. Those from `name` on are all that a delta or an outcome can inherit."""
 
     kind: str = ""
     job: str = ""

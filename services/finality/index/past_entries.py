@@ -12,7 +12,8 @@ from collections.abc import Sequence
 from finality.core.event import TRIGGER, UNSCHEDULED
 from finality.index.database import Database
 from finality.index.packed_entries import Packer, unpack
-from finality.index.runs import Run, decode_run
+from finality.index.run_merging import decode_run, encode_inherited, inherit
+from finality.index.runs import StoredRun
 
 __all__ = ["add_past_table", "complete_since", "keep_entry", "note_loss", "period_time", "set_fact", "write_past"]
 
@@ -34,7 +35,7 @@ _STATEMENTS = (
 )
 
 
-def period_time(run: Run) -> int:
+def period_time(run: StoredRun) -> int:
     """Return the time that assigns a run to a report period according to one entry: its slot, or else its ending.
 
     A time well after the entry itself is ignored, because it would hide the run from the current period.
@@ -68,7 +69,7 @@ def write_past(base: Database, rows: Sequence[Sequence[object]]) -> None:
     base.executemany("update jobs set irregular = 1 where id = ? and irregular = 0", [row[:1] for row in rows])
 
 
-def keep_entry(base: Database, run: Run, entry: bytes, number: int, place: int, packer: Packer) -> bool:
+def keep_entry(base: Database, run: StoredRun, entry: bytes, number: int, place: int, packer: Packer) -> bool:
     """Store what verdicts need from an older entry of an indexed job, and return whether there was anything."""
     if not (run.outcome or run.miss or run.slot or run.labels):
         return False
@@ -77,10 +78,10 @@ def keep_entry(base: Database, run: Run, entry: bytes, number: int, place: int, 
         return False
     sql = "select number, place, entry, inherited from past where id = ? and number > ?"
     rows = [(*row[:3], decode_run(unpack(base, row[2]), row[3])) for row in base.execute(sql, (found[0], number))]
-    changed = [row for row in rows if row[3].inherit(run)]
+    changed = [row for row in rows if inherit(row[3], run)]
     if run.outcome or run.miss:
         changed.append((number, place, packer.pack(entry), run))
-    write_past(base, [(found[0], row[0], period_time(row[3]), *row[1:3], row[3].encode_inherited()) for row in changed])
+    write_past(base, [(found[0], row[0], period_time(row[3]), *row[1:3], encode_inherited(row[3])) for row in changed])
     return bool(changed)
 
 

@@ -16,7 +16,7 @@ from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.success_rate import Achieved
 from finality.index.changes_from_entries import Change, Ended, Mark, count_ended, is_indexed
 from finality.index.partial_entry_decoder import EntryHead, decode_head
-from finality.index.runs import decode_run
+from finality.index.run_merging import decode_run, inherit
 
 __all__ = ["Batch", "PendingPartition", "batch_of"]
 
@@ -90,7 +90,7 @@ class PendingPartition:
             certified, replaced = _unpack(kept.packed)
             run = decode_run(certified.entry)
             for entry in replaced:
-                run.inherit(decode_run(entry))
+                inherit(run, decode_run(entry))
             changes.append(Change(self.partition, number, kept.changed, run, certified.entry, certified))
         return changes
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.series_members import DAY
 
 __all__ = ["PLACE_BITS", "bounded_time", "changed_ms", "order_time", "place_of"]
@@ -32,7 +32,7 @@ def changed_ms(place: int) -> int:
     return place >> PLACE_BITS
 
 
-def bounded_time(run: Run, time: int, place: int) -> int:
+def bounded_time(run: StoredRun, time: int, place: int) -> int:
     """Return a time of a run for ordering. A time well after the run's outcome is replaced by the arrival time."""
     arrived = max(changed_ms(place) * 10**6, run.time_ns) if run.outcome and run.time else time
     return order_time(arrived if time > arrived + _SKEW else time, place)

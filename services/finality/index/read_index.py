@@ -342,7 +342,8 @@ class IndexReader:
 
 def _series(base: Database, rows: Sequence[SeriesRow]) -> list[SeriesRuns]:
     recent = recent_runs(base, [row.id for row in rows])
-    latest, worst = rows_by_key(base, [runs[0].key for runs in recent]), rows_by_id(base, [row.latest for row in rows])
+    latest = rows_by_key(base, [runs[0].key for runs in recent])
+    worst = rows_by_id(base, [row.latest for row in rows])
     return [
         SeriesRuns(row.tenant, row.name, last or bad, runs, MemberStatus(bad, row.state), row.members)
         for row, last, runs, bad in zip(rows, latest, recent, worst, strict=True)

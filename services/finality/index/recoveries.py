@@ -14,7 +14,7 @@ from finality.index.member_table import member_keys
 from finality.index.parallel_hosts import ParallelHosts
 from finality.index.places import place_of
 from finality.index.rows import Row, rows_by_id, rows_by_key
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.search_text import tag_of
 from finality.index.series_members import Member
 from finality.index.series_queries import has_real_run
@@ -39,7 +39,7 @@ class ChangedJob(NamedTuple):
     """A job as a transaction has stored it. `at` and `counted` are its columns, and `is_new` says it had no row."""
 
     id: int
-    run: Run
+    run: StoredRun
     place: tuple[str, str]  # the tenant and the name of its contract
     number: int
     series: int | None

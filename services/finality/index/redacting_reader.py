@@ -19,7 +19,8 @@ class RedactingReader(IndexReader):
     """
 
     def __init__(self, reader: IndexReader, redacted: Callable[[], frozenset[str]]) -> None:
-        self._reader, self.redacted = reader, redacted
+        self._reader = reader
+        self.redacted = redacted
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._reader, name)

@@ -242,7 +242,8 @@ def _unusual(column: str) -> str:
 
 def _split(span: Span) -> tuple[tuple[int, int], list[Span]]:
     """The whole days within a span, and the rest of it."""
-    first, last = -(-span[0] // DAY), span[1] // DAY
+    first = -(-span[0] // DAY)
+    last = span[1] // DAY
     if first >= last:
         return (0, 0), [span]
     return (first, last), [edge for edge in ((span[0], first * DAY), (last * DAY, span[1])) if edge[0] < edge[1]]

@@ -45,7 +45,8 @@ def await_index(
 
 def indexed_tips(site: OpenSite, base: Database) -> list[LogTip]:
     """The last entry that the index has read in each partition."""
-    marks, tips = _table(base, "partition, mark from marks"), []
+    marks = _table(base, "partition, mark from marks")
+    tips = []
     for partition in range(site.genesis.partitions):
         first = view_of(site, partition).tip
         mark = decode_checkpoint(marks.get(partition, b""), first.stream)
@@ -55,7 +56,8 @@ def indexed_tips(site: OpenSite, base: Database) -> list[LogTip]:
 
 def missing_records(site: OpenSite, jobs: IndexReader, ends: Mapping[int, int]) -> int:
     """How many records before these end offsets of the log the index has not stored yet."""
-    marks, total = jobs.ask(_table, "partition, mark from marks"), 0
+    marks = jobs.ask(_table, "partition, mark from marks")
+    total = 0
     for partition, end in ends.items():
         mark = decode_checkpoint(marks.get(partition, b""), view_of(site, partition).tip.stream)
         total += max(0, end - (mark.offset if mark else 0))
@@ -68,7 +70,8 @@ def _table(base: Database, columns: str) -> dict[Any, Any]:
 
 def _catches_up(site: OpenSite, jobs: IndexReader, progress: Callable[[int], None], until: float) -> bool:
     ends = end_offsets(site.kafka, site.names.topic("log"), range(site.genesis.partitions))
-    previous, advanced = None, time.monotonic()
+    previous = None
+    advanced = time.monotonic()
     while time.monotonic() - advanced < _STALLED_S:
         missing = missing_records(site, jobs, ends)
         backfills = jobs.ask(backfills_in)
@@ -77,7 +80,8 @@ def _catches_up(site: OpenSite, jobs: IndexReader, progress: Callable[[int], Non
         if time.monotonic() >= until:
             break
         if previous != (missing, backfills):
-            previous, advanced = (missing, backfills), time.monotonic()
+            previous = (missing, backfills)
+            advanced = time.monotonic()
         progress(missing)
         time.sleep(0.1)
     return False

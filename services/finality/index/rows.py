@@ -11,7 +11,8 @@ from finality.index.database import Database, sql_list
 from finality.index.packed_entries import intact, unpack
 from finality.index.places import changed_ms
 from finality.index.redaction import hide_entry
-from finality.index.runs import Run, decode_run
+from finality.index.run_merging import decode_run
+from finality.index.runs import StoredRun
 
 __all__ = ["COLUMNS", "LATEST", "Row", "kept_rows", "read_rows", "rows_by_id", "rows_by_key"]
 
@@ -37,12 +38,12 @@ class Row(NamedTuple):
     inherited: bytes | None = None
 
     @property
-    def run(self) -> Run:
+    def run(self) -> StoredRun:
         """The entry, with the name, series and other fields that only earlier entries had."""
         return decode_run(self.entry, self.inherited)
 
     @property
-    def dated_run(self) -> Run:
+    def dated_run(self) -> StoredRun:
         """The run with the time at which its entry was certified, which the timeline needs."""
         run = self.run
         run.certified_ms = changed_ms(self.place)
@@ -61,7 +62,7 @@ class Row(NamedTuple):
         return self._replace(inherited=msgspec.json.encode(fields))
 
     @property
-    def said(self) -> Run:
+    def said(self) -> StoredRun:
         """An alias of `run`, which is kept because this name has been released."""
         return self.run
 
@@ -70,7 +71,8 @@ def read_rows(base: Database, found: Iterable[Sequence[Any]]) -> list[Row]:
     """Convert the result of a query for `COLUMNS` to rows, decompressed and redacted."""
     rows = []
     for values in found:
-        entry, inherited = unpack(base, values[4]), intact(values[12])
+        entry = unpack(base, values[4])
+        inherited = intact(values[12])
         if base.hidden:
             entry, inherited = hide_entry(base.hidden, entry, inherited)
         rows.append(Row._make((*values[:4], entry, *values[5:12], inherited)))

@@ -1,20 +1,20 @@
-"""The `Run` record that all users of the job index share, and the interface through which rules find runs.
+"""The `StoredRun` record that all users of the job index share, and the interface through which rules find runs.
 
-A run without a start time is ordered by its creation, or else by its end, or else by the time of its log entry. A run
-with neither a series nor a name is listed under its key.
+A run without a start time is ordered by the first that is known of its creation, its end, its slot and the time of its
+log entry. A run with neither a series nor a name belongs to no series, and is shown under the last part of its key.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from functools import lru_cache
-from itertools import compress
-from operator import attrgetter
 from typing import Protocol
 
 import msgspec
 from msgspec.structs import replace
 
+from finality.core.contracts.quantity import parse_duration
 from finality.core.event import ENDED
 from finality.core.job_key import parse_job_key
 from finality.core.jobs.entries import AttemptEntry
@@ -22,41 +22,19 @@ from finality.core.log.cross_run_evidence import Findings
 from finality.index.miss_definition import miss_cause
 from finality.index.search_text import searchable, tag_of
 from finality.index.series_members import EXPECTED, Member, is_placeholder_key, member_of
-from finality.index.timeline.adapter.earlier_results import EarlierResult, pending_cause, read_attempts
-from finality.index.timeline.adapter.time_limits import duration_limits
-from finality.index.timeline.adapter.version_4.inherited_results import (
-    apply_earlier_result,
-    inherit_own_miss,
-    inherit_result,
-    is_reopened,
-)
+from finality.index.timeline.adapter.earlier_results import EarlierResult
 from finality.index.timeline.standing import RunState
 from finality.index.usage_labels import usage_labels
 
-__all__ = ["LATEST", "RUN_ENTRY_KINDS", "History", "Run", "RunState", "decode_run", "merge_entries"]
+__all__ = ["LATEST", "RUN_ENTRY_KINDS", "History", "RunState", "StoredRun"]
 
 LATEST = 2**63 - 1  # The latest time that the index can store, in ns.
 RUN_ENTRY_KINDS = ("delta", "outcome", "amendment")  # Other entries, such as commands, do not describe a run.
 
 _STATES: dict[str, RunState] = {"VIOLATED": "failed", "EXPIRED": "expired", "UNPROVEN": "unproven"}
-# An entry may omit these. Every entry states the current message, so a retry clears the error of the attempt before.
-_DESCRIPTIVE: tuple[str, ...] = ("name", "series", "labels", "url")
-_OF_ONE_RUN = ("created", "start", "attempts", "metrics", "parent", "slot")
-_SET_BY_INDEX = (
-    "uncounted",
-    "split",
-    "compares_hosts",
-    "earlier",
-    "earlier_message",
-    "overdue_ns",
-    "is_overdue",
-    "action",
-    "own_miss_ns",
-)
-_set_by_index = attrgetter(*_SET_BY_INDEX)
 
 
-class Run(msgspec.Struct, gc=False):
+class StoredRun(msgspec.Struct, gc=False):
     """The latest known state of one execution: its latest entry, completed from the earlier ones.
 
     The fields have the names and the form of a certified entry, in which a time is a decimal number of ns, or empty if
@@ -137,7 +115,7 @@ class Run(msgspec.Struct, gc=False):
         return self.earlier if is_kept and self.earlier is not None and self.earlier.is_success else None
 
     @property
-    def as_failed(self) -> Run:
+    def as_failed(self) -> StoredRun:
         """The run with the ending of its standing failure, which is what notifications and reports describe."""
         if (failure := self.standing_failure) is None:
             return self
@@ -158,7 +136,7 @@ class Run(msgspec.Struct, gc=False):
         if failure := self.standing_failure:
             return failure.missed_ns
         times = [int(self.time)] if self.time else []
-        return max(0, min([*times, *duration_limits(self)], default=self.began))
+        return max(0, min([*times, *self.duration_limits()], default=self.began))
 
     @property
     def tenant(self) -> str:
@@ -266,7 +244,7 @@ class Run(msgspec.Struct, gc=False):
             return "running"
         if is_placeholder_key(self.job) and not (self.start or self.reruns):
             return "missed"
-        is_violation = pending_cause(self) == "VIOLATED" and miss_cause("VIOLATED", self.phase, self.contract[0], ())
+        is_violation = self.pending_cause == "VIOLATED" and miss_cause("VIOLATED", self.phase, self.contract[0], ())
         if self.phase == "FAILED" or is_violation or (self.reported_end_ns is not None and "deadline" in self.delta):
             return "failed"
         is_late = any(self.delta.get(item) == "UNMET" for item in ("deadline", "runTime", "latency"))
@@ -296,40 +274,43 @@ class Run(msgspec.Struct, gc=False):
         """One token for each label and for the parent; see `tag_of`."""
         return _tags(tuple(self.all_labels.items()), self.parent)
 
-    def reuses_key_of(self, earlier: Run) -> bool:
+    @property
+    def pending_cause(self) -> str:
+        """The outcome for which an open job would get an action.
+
+        A job that is late only according to its own reported times has no delta.
+        """
+        if self.outcome or self.phase == "CANCELLED":
+            return ""
+        if self.delta.get("deadline") == "UNMET" or (self.phase in ENDED and not self.delta):
+            return "EXPIRED"
+        if self.phase not in ENDED:
+            return ""
+        return "VIOLATED" if "UNMET" in self.delta.values() else "UNPROVEN"
+
+    def duration_limits(self, has_run_time: bool = True) -> list[int]:
+        """The times at which the run's limits `runTime` and `latency` end, in ns."""
+        times = []
+        for item, begin in (("runTime", self.start if has_run_time else ""), ("latency", self.created)):
+            with suppress(ValueError):
+                if begin and item in self.expected:
+                    times.append(int(begin) + self.limit_of(item))
+        return times
+
+    def limit_of(self, item: str) -> int:
+        """The duration that the contract allows for a requirement, in ns."""
+        return parse_duration(self.expected[item].removeprefix("<= "))
+
+    def reuses_key_of(self, earlier: StoredRun) -> bool:
         """Whether this is a new run under a key that the state machine has forgotten since the earlier entry."""
         return bool(earlier.outcome) and self.kind in ("delta", "outcome")
 
-    def inherit(self, earlier: Run) -> bool:
-        """Copy the fields that this entry omits from an earlier one. Returns whether anything was copied."""
-        kept = _DESCRIPTIVE if self.reuses_key_of(earlier) else (*_DESCRIPTIVE, *_OF_ONE_RUN)
-        if self.kind == "amendment":
-            kept = (*kept, "time")  # The time is that of the amended outcome.
-        if self.attempt_history:  # The earlier entry may describe another attempt.
-            kept = tuple(name for name in kept if name != "start" and (name != "metrics" or self.kind == "delta"))
-        names = [name for name in kept if not getattr(self, name) and getattr(earlier, name)]
-        for name in names:
-            setattr(self, name, getattr(earlier, name))
-        self.inherited += tuple(names)
-        if self.attempt_history:
-            return bool(names)
-        has_own_miss = inherit_own_miss(self, earlier)
-        return inherit_result(self, earlier) or has_own_miss or bool(names)
-
-    def await_action(self, request: Run) -> bool:
+    def await_action(self, request: StoredRun) -> bool:
         """Record an action request, unless the run has an outcome or a later entry. Returns whether it was recorded."""
         is_waiting = not self.outcome and self.time_ns <= request.time_ns
         if is_waiting:
             self.action = request.action
         return is_waiting
-
-    def encode_inherited(self) -> bytes | None:
-        """The inherited fields, which are stored beside the entry for `decode_run`."""
-        values = _set_by_index(self)
-        if not (self.inherited or any(values)):
-            return None
-        names = [*self.inherited, *compress(_SET_BY_INDEX, values)]
-        return msgspec.json.encode({"kind": "", **{name: getattr(self, name) for name in names}})
 
 
 class History(Protocol):
@@ -337,50 +318,16 @@ class History(Protocol):
 
     def runs(
         self, tenant: str, series: str, span: tuple[int, int], limit: int, labels: Mapping[str, str] = {}
-    ) -> Sequence[Run]:
+    ) -> Sequence[StoredRun]:
         """The first runs from `span[0]` towards `span[1]`, both included, ordered by `began` and then by key."""
 
-    def member_runs(self, tenant: str, series: str, member: Member, span: tuple[int, int], limit: int) -> Sequence[Run]:
+    def member_runs(
+        self, tenant: str, series: str, member: Member, span: tuple[int, int], limit: int
+    ) -> Sequence[StoredRun]:
         """Return runs like `runs`, but only those whose instance and `splitBy` labels are compatible with `member`."""
 
     def has(self, job: str) -> bool:
         """Whether the job is still known."""
-
-
-_decode = msgspec.json.Decoder(Run).decode
-
-
-def decode_run(entry: bytes, inherited: bytes | None = None) -> Run:
-    """Decode an entry, and complete it with the result of `Run.encode_inherited`."""
-    run = _decode(entry)
-    if inherited:
-        earlier = _decode(inherited)
-        run.inherit(earlier)
-        for name in _SET_BY_INDEX:
-            setattr(run, name, getattr(earlier, name))
-        apply_earlier_result(run)
-    if run.attempt_history:
-        read_attempts(run)
-    return run
-
-
-def merge_entries(entries: Iterable[bytes]) -> Run | None:
-    """Return the run that a job's entries describe, oldest first, or None if none of them describes a run."""
-    merged = None
-    request = None
-    for run in map(_decode, entries):
-        if run.kind == "command":
-            request = run
-        elif run.kind in RUN_ENTRY_KINDS:
-            if merged is not None:
-                run.inherit(merged)
-            merged = run
-    if merged is not None and request is not None:
-        merged.await_action(request)
-    if merged is not None and not is_reopened(merged):  # Only the index knows whether that attempt is overdue.
-        apply_earlier_result(merged)
-        read_attempts(merged)
-    return merged
 
 
 @lru_cache(8_192)

@@ -35,7 +35,9 @@ __all__ = [
 EXPECTED = "expected"
 _LOST = "(too many labels in run"
 DAY = 86_400 * 10**9
-SILENCE, SILENT_SLOTS = 7 * DAY, 3  # A member stops counting when both have passed while others ran.
+# A member stops counting when both have passed while others ran.
+SILENCE = 7 * DAY
+SILENT_SLOTS = 3
 PACE_RUNS = 6  # The intervals between this many runs give a member's usual pace.
 
 
@@ -93,7 +95,8 @@ def member_of(job: str, labels: Mapping[str, str], split_by: Sequence[str], is_m
     """
     instance = unquote(job.split("/", 3)[2])
     if is_placeholder_key(job):
-        instance, split_by = "" if instance == EXPECTED else instance, [name for name in split_by if name in labels]
+        instance = "" if instance == EXPECTED else instance
+        split_by = [name for name in split_by if name in labels]
     lost = f"{_LOST} {job.split('/', 4)[4]})" if is_miss else ""
     values = [(name, labels.get(name, lost if _may_be_lost(name, labels) else "")) for name in split_by]
     return Member(instance, tuple(sorted(values)))

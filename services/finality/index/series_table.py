@@ -7,7 +7,8 @@ from typing import Literal
 
 from finality.index.database import Database
 from finality.index.member_table import current_members_of_each, refresh_members
-from finality.index.runs import Run, RunState
+from finality.index.run_merging import inherit
+from finality.index.runs import RunState, StoredRun
 
 __all__ = [
     "STATUSES",
@@ -39,12 +40,12 @@ def find_series_id(base: Database, tenant: str, name: str) -> int:
     return int(row[0]) if row else 0
 
 
-def adopt_missed(base: Database, tenant: str, run: Run) -> None:
+def adopt_missed(base: Database, tenant: str, run: StoredRun) -> None:
     """Give a missed run without a series the only series that its contract has judged, if there is exactly one."""
     sql = "select distinct name from series where tenant = ? and contract = ? limit 2"
     names = base.execute(sql, (tenant, run.contract[0])).fetchall()
     if len(names) == 1:
-        run.inherit(Run("", series=names[0][0]))
+        inherit(run, StoredRun("", series=names[0][0]))
 
 
 def rank_of_state(state: RunState) -> int:
@@ -58,7 +59,9 @@ def rank_of_state(state: RunState) -> int:
 def refresh_series(base: Database, members: Collection[tuple[int, str]]) -> None:
     """Compute the status of these members and their series again, and delete the series that have no runs left."""
     refresh_members(base, sorted(members))
-    ids, statuses, empty = sorted({series for series, _ in members}), [], []
+    ids = sorted({series for series, _ in members})
+    statuses = []
+    empty = []
     for series, rows in zip(ids, current_members_of_each(base, ids), strict=True):
         if (worst := min(rows, key=lambda row: rank_of_state(row.state), default=None)) is None:
             empty.append((series,))

@@ -5,7 +5,7 @@
 | `facts` | a name and its text, such as `form`, `history` of the log, `backfill N`, `attempt ID`, `dictionary ID` |
 | `marks` | a partition: how far its log was read, and the time of the newest entry there |
 | `kinds` | a combination of the values by which lists are filtered, and the number of its jobs |
-| `jobs` | a job. `place` orders jobs by latest change; `ended` is in ns, or null if open or unknown; see also `Run` |
+| `jobs` | a job. `place` orders jobs by latest change; `ended` is in ns, or null if open or unknown; see `StoredRun` |
 | `entries` | a job's latest entry, with its proof and the fields that it inherits from earlier entries |
 | `past` | an earlier outcome or miss of a job, or an amendment; see `past_entries.py` |
 | `verdicts` | how a run counts and whether its miss stands, unless the run is plain; see `verdict_table.py` |
@@ -35,7 +35,7 @@ from finality.index.file_errors import is_damage, write_error
 from finality.index.job_query import MISS
 from finality.index.past_entries import add_past_table
 from finality.index.places import PLACE_BITS, changed_ms, order_time, place_of
-from finality.index.runs import decode_run
+from finality.index.run_merging import decode_run
 from finality.index.search_text import SHARED_TEXTS
 from finality.index.series_members import member_of
 from finality.index.sqlite_file import END, SqliteFile

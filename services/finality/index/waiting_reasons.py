@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from finality.core.event import ENDED
 from finality.index.rows import Row
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.series_members import is_placeholder_key
 from finality.index.timeline.adapter.version_4.inherited_results import is_reopened
 from finality.index.unproven_advice import what_to_send
@@ -14,7 +14,7 @@ from finality.index.unproven_advice import what_to_send
 __all__ = ["advice_on", "standing_miss", "standing_miss_of", "waits_for", "with_pending_miss"]
 
 
-def with_pending_miss(run: Run) -> Run:
+def with_pending_miss(run: StoredRun) -> StoredRun:
     """Add the missed deadline to a run that waits for an action although its entry lists no unmet requirement.
 
     Such an ended run can have received the action only for its deadline, which its entry does not list yet.
@@ -25,7 +25,7 @@ def with_pending_miss(run: Run) -> Run:
     return replace(run, delta={"deadline": "UNMET"}, expected=expected, actual=run.actual | {"deadline": "late"})
 
 
-def waits_for(run: Run) -> str:
+def waits_for(run: StoredRun) -> str:
     """A sentence about the action or the further attempt that explains the run's state, or ""."""
     if run.action:
         text = f"Finality has requested the action {run.action}, and the outcome waits for its result"
@@ -44,7 +44,7 @@ def waits_for(run: Run) -> str:
     return ""
 
 
-def standing_miss(run: Run) -> str:
+def standing_miss(run: StoredRun) -> str:
     """A sentence about an earlier attempt's miss that the outcome of the latest attempt does not show, or ""."""
     failure = run.standing_failure
     if failure is None or run.attempt_history or not run.outcome or (run.is_repeating and run.outcome != "CANCELLED"):
@@ -63,6 +63,6 @@ def standing_miss_of(row: Row) -> str:
     return run.miss if standing_miss(run) else ""
 
 
-def advice_on(run: Run) -> str:
+def advice_on(run: StoredRun) -> str:
     """What the run is waiting for, or else what its producer must send so that it can be judged."""
     return waits_for(run) or (what_to_send(run.outcome, run.delta, run.actual) if run.actual else "")

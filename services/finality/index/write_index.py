@@ -19,7 +19,8 @@ from finality.index.job_query import MISS
 from finality.index.judge_jobs import delete_verdicts
 from finality.index.packed_entries import Packer, unpack
 from finality.index.past_entries import keep_entry, note_loss, set_fact
-from finality.index.runs import Run, decode_run
+from finality.index.run_merging import decode_run, encode_inherited, inherit
+from finality.index.runs import StoredRun
 from finality.index.search_text import tag_of
 from finality.index.series_table import adopt_missed, refresh_series
 from finality.index.tables import END, UNCLASSIFIED, changed_ms, place_of
@@ -94,7 +95,8 @@ class IndexWriter:
         is_held: Callable[[int, int], bool] = lambda partition, time_ns: False,
     ) -> None:
         self._is_held = is_held
-        self._base, self._split_of = connection, split_of
+        self._base = connection
+        self._split_of = split_of
         self._contract_of: ContractOf = (
             split_of.contract if isinstance(split_of, _ContractLookup) else lambda version: None
         )
@@ -133,7 +135,8 @@ class IndexWriter:
 
     def forget(self, partition: int) -> None:
         """Delete a partition's data. Its position is deleted first, so that an interrupted call is repeated."""
-        base, sql = self._base, "select key from entries cross join jobs using (id) where partition = ? order by number"
+        base = self._base
+        sql = "select key from entries cross join jobs using (id) where partition = ? order by number"
         while True:
             with base.writing():
                 base.execute("delete from marks where partition = ?", (partition,))
@@ -150,7 +153,7 @@ class IndexWriter:
         marks: Mapping[int, Mark],
         ended: Mapping[Ended, Achieved] | None = None,
         backfills: Mapping[int, bytes] = {},
-        earlier: Iterable[Run] = (),
+        earlier: Iterable[StoredRun] = (),
         past: Iterable[Change] = (),
     ) -> None:
         """Write a batch in one transaction.
@@ -208,7 +211,7 @@ class IndexWriter:
             for row in due_timers(base, partitions, now_ns):
                 if (job := batch.get(row.run.job)) is not None:
                     job.run.is_overdue = True
-                    run = decode_run(unpack(base, job.entry.entry), job.run.encode_inherited())
+                    run = decode_run(unpack(base, job.entry.entry), encode_inherited(job.run))
                     batch.put(run, job.place, job.entry)
                     if is_expired(job.run.overdue_ns, now_ns):
                         drop_timer(base, job.id)
@@ -317,11 +320,12 @@ class _Classifier:
         self._new_reruns: set[str] = set()
 
     def put(self, change: Change, entry: Entry, split_of: SplitOf) -> None:
-        batch, run = self.batch, change.run
+        batch = self.batch
+        run = change.run
         if (known := batch.get(run.job)) is not None:
             before = known.run
             before.certified_ms = changed_ms(known.place)
-            run.inherit(before)
+            inherit(run, before)
             self._follow_attempts(known, run, change.changed * 10**6)
             if before.action:
                 set_waiting(self._base, known.id, False)
@@ -341,7 +345,7 @@ class _Classifier:
         if run.reruns:
             self._count_reruns(job, run.reruns)
 
-    def note_compensation(self, request: Run) -> None:
+    def note_compensation(self, request: StoredRun) -> None:
         if (job := self.batch.get(request.job)) is not None and job.run.await_action(request):
             self.batch.put(job.run, job.place, job.entry)
             set_waiting(self._base, job.id, True)
@@ -363,8 +367,8 @@ class _Classifier:
         for (rerun,) in self._base.execute(sql, marked.values).fetchall():  # Partitions are read in any order.
             self.classify_again(rerun)
 
-    def complete(self, earlier: Run) -> None:
-        if (job := self.batch.get(earlier.job)) is not None and job.run.inherit(earlier):
+    def complete(self, earlier: StoredRun) -> None:
+        if (job := self.batch.get(earlier.job)) is not None and inherit(job.run, earlier):
             self._follow_attempts(job, job.run, changed_ms(job.place) * 10**6)
             self._store(job.run, job.place, job.entry)
 
@@ -373,7 +377,7 @@ class _Classifier:
             job.run.uncounted = self._is_uncounted(job.run)
             self._count_reruns(self._store(job.run, job.place, job.entry), job.run.reruns)
 
-    def _follow_attempts(self, job: Job, run: Run, certified_ns: int) -> None:
+    def _follow_attempts(self, job: Job, run: StoredRun, certified_ns: int) -> None:
         """Apply the result that `run` has inherited, and keep the job's timer up to date."""
         before = job.run
         had_timer = bool(before.overdue_ns)
@@ -386,13 +390,13 @@ class _Classifier:
         elif had_timer:
             drop_timer(self._base, job.id)
 
-    def _store(self, run: Run, place: int, entry: Entry) -> Job:
+    def _store(self, run: StoredRun, place: int, entry: Entry) -> Job:
         if run.reason == "NEVER_BEGAN" and not run.series and run.state == "missed":
             self.batch.flush()
             adopt_missed(self._base, run.origin[0], run)
         return self.batch.put(run, place, entry)
 
-    def _is_uncounted(self, run: Run) -> bool:
+    def _is_uncounted(self, run: StoredRun) -> bool:
         """Whether a run is a rerun that no job lists among its attempts.
 
         The children of a rerun are never attempts themselves, and a saved state does not list attempts.
@@ -423,7 +427,7 @@ def _request_key(tenant: str, request: str) -> str:
     return f"{tenant}/{request}"
 
 
-def _needs_contract(run: Run) -> bool:
+def _needs_contract(run: StoredRun) -> bool:
     return bool(run.group or run.reruns or run.slot) or (run.attempts or 0) > 1 or run.kind == "amendment"
 
 

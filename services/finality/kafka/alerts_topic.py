@@ -25,7 +25,7 @@ from finality.kafka.client.read_to_end import read_to_end
 __all__ = ["KafkaAlerts", "read_alerts"]
 
 _LAST_WORD_S = 1.0
-_CALM_S = 60.0
+_QUIET_PERIOD_S = 60.0
 
 
 def read_alerts(settings: KafkaSettings, names: Names) -> dict[str, Told]:
@@ -110,4 +110,8 @@ class KafkaAlerts:
         try:
             self._on_way[self._appender.append(0, alert.key.encode(), value, ())] = (alert, is_open)
         except FinalityError as error:
-            self._log.begins("alerts_not_taken", f"cannot write to the topic of system alerts: {error}", calm_s=_CALM_S)
+            self._log.begins(
+                "alerts_not_taken",
+                f"cannot write to the topic of system alerts: {error}",
+                quiet_period_s=_QUIET_PERIOD_S,
+            )

@@ -31,7 +31,7 @@ EVIDENCE_BEAT = b"evidence"
 _SECOND = 10**9
 _SILENCE = 6 * _SECOND  # five seconds beyond the next beat
 _FRESH = 3 * _SECOND
-_PATIENCE = 30 * _SECOND
+_TIMEOUT_NS = 30 * _SECOND
 _LOOK_BACK = 60 * _SECOND
 _REMOVED = 86_400 * _SECOND  # An API that is silent for this long counts as removed. Kafka keeps beats no longer.
 _LATER_BEATS = 10  # Enough to include a beat of every API, whose clocks may differ.
@@ -178,7 +178,7 @@ class IntakeWatch:
         if is_fresh or abs(now - self._asked_at) > _SILENCE:
             self._fresh_at = now
         self._asked_at = now
-        if not is_fresh and now - self._fresh_at < _PATIENCE:
+        if not is_fresh and now - self._fresh_at < _TIMEOUT_NS:
             return None
         last = beat or (looked_at if has_failed else 0)
         is_down = (looked_at if is_fresh else now) - last > _SILENCE and log_time < last + _REMOVED

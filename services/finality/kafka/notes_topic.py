@@ -31,7 +31,7 @@ __all__ = ["FollowedNotes", "NotesAbsent", "NotesLink", "SharedNotes", "read_not
 
 _TIMEOUT_S = 15.0
 _GREETING_S = 4.0
-_CALM_S = 5.0  # the backoff after a failed write
+_QUIET_PERIOD_S = 5.0  # the backoff after a failed write
 _LOOK_S = 60.0  # the interval between checks for expired notes while nothing is written
 _DROP_S = 3_600.0  # the interval between removals of expired notes from memory
 _BATCH = 1_000
@@ -252,4 +252,4 @@ class FollowedNotes:
     def _pause(self, trouble: str) -> None:
         self.trouble = trouble
         self._looked = (-1, 0.0)
-        self._calm_until = self._seconds() + _CALM_S
+        self._calm_until = self._seconds() + _QUIET_PERIOD_S

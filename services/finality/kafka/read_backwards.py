@@ -16,7 +16,7 @@ from finality.kafka.client.read_to_end import read_to_end, start_offsets
 __all__ = ["blocks_before"]
 
 _CHUNK_BYTES = 32_000_000
-_MOST = 10_000
+_MAX_WINDOW = 10_000
 
 
 def blocks_before(
@@ -41,4 +41,4 @@ def blocks_before(
                 yield entries
         size = sum([len(record.value or b"") for record in records])
         offset = begin
-        count = max(1, min(_MOST, _CHUNK_BYTES * len(records) // max(size, 1)))
+        count = max(1, min(_MAX_WINDOW, _CHUNK_BYTES * len(records) // max(size, 1)))

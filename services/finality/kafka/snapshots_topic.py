@@ -33,7 +33,7 @@ __all__ = [
 
 _PART = 900_000  # bytes
 _KEY = re.compile(rb"([0-9a-f]{64}) ([0-9]{1,6}) ([0-9]{1,6})")
-_PATIENCE_S = 60.0
+_TIMEOUT_S = 60.0
 _REREADS = 5
 
 
@@ -91,7 +91,7 @@ def write_snapshot(settings: KafkaSettings, names: Names, partition: int, snapsh
     with closing(appender):
         for number, at in enumerate(starts):
             appender.append(partition, f"{name} {number} {len(starts)}".encode(), data[at : at + _PART], ())
-            unanswered = appender.flush(_PATIENCE_S)
+            unanswered = appender.flush(_TIMEOUT_S)
             error = next((report.error for report in appender.poll() if report.error), "")
             if unanswered or error:
                 raise DependencyError(f"topic {names.snapshots} did not accept a record ({error or 'no response'})")

@@ -55,7 +55,7 @@ WATCHDOG_BOUND_S = 50.0  # A watch that only serves the watchdog asks the broker
 _CALL_S = 5.0
 _STALLED_MS = 2_500  # By default, this is one round.
 _TELL_NS = 1_000_000_000
-_CALM_S = 60.0  # a former leader stops calling, so its log condition must expire
+_QUIET_PERIOD_S = 60.0  # a former leader stops calling, so its log condition must expire
 _SHORTEST_S = 0.2  # the shortest polling interval
 _LONGEST_S = 5.0  # the longest polling interval
 _FETCH: dict[str, object] = {  # the first unread record of a partition is enough
@@ -139,7 +139,7 @@ class KafkaLagWatch:
         now = self._clock.monotonic_ns()
         if reason not in ("", NOT_KNOWN_YET) and now - self._told_at > _TELL_NS:
             self._told_at = now
-            self._log.begins("log_time_held", f"log time is HELD: {reason}", calm_s=_CALM_S)
+            self._log.begins("log_time_held", f"log time is HELD: {reason}", quiet_period_s=_QUIET_PERIOD_S)
         elif not reason and self._told_at > 0:
             self._told_at = 0
             self._log.ends("log_time_held", "log time has resumed: ingest has caught up")

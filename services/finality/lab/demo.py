@@ -30,7 +30,7 @@ from finality.core.records import Record
 from finality.lab.expected_outcomes import Truth, truth_of_rows, truth_of_table, unpack_rows
 from finality.lab.stack.server_process import ServerProcess
 from finality.site.log_reader import certify
-from finality.verify import Finding, check_outcomes
+from finality.verify import CheckFailure, check_outcomes
 
 __all__ = ["SERVICES", "SHOWN_JOB", "Demo", "DemoPorts", "Marks", "Proven", "Report", "Tally", "packaged"]
 
@@ -159,7 +159,7 @@ class Report(NamedTuple):
 
     figures: dict[str, Any]
     truth: dict[str, int]
-    differences: list[Finding]
+    differences: list[CheckFailure]
     shown: Proven
     tamper: Tamper
 
@@ -285,7 +285,7 @@ class Demo:
         through = marks.published >= marks.taken >= marks.sent
         return time.monotonic() - since > (settled_s if through else _STUCK_S)
 
-    def _differences(self, truth: Mapping[str, Truth]) -> list[Finding]:
+    def _differences(self, truth: Mapping[str, Truth]) -> list[CheckFailure]:
         found = {
             job: (str(said.get("phase", "")), str(said.get("outcome", ""))) for job, said in self._tally.jobs.items()
         }

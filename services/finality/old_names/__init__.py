@@ -1,13 +1,13 @@
 """Keeps the module paths and names of earlier releases importable.
 
 An old path imports the same module object as its replacement, and an old name resolves to its current object. Each has
-one row in `modules.py` or `names.py`, and a test imports them all.
+one row in `modules.py`, `names.py` or `members.py`, and a test imports them all.
 """
 
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import wraps
 from importlib import import_module
 from importlib.abc import Loader, MetaPathFinder
@@ -16,8 +16,9 @@ from importlib.util import find_spec
 from types import ModuleType
 from typing import Any
 
+from finality.old_names.members import MEMBERS, PARAMETERS
 from finality.old_names.modules import MODULES, SPLIT_PACKAGES
-from finality.old_names.names import NAMES, PARAMETERS
+from finality.old_names.names import NAMES
 
 __all__ = ["MODULES", "NAMES"]
 
@@ -41,7 +42,8 @@ class _Moved(MetaPathFinder, Loader):
             return ModuleSpec(name, None, is_package=True)
         if (current := _current_path(name)) != name:
             return find_spec(current) and ModuleSpec(name, self, loader_state=import_module(current).__spec__)
-        spec = PathFinder.find_spec(name, path) if name in NAMES or name in PARAMETERS else None
+        has_old_names = name in NAMES or name in MEMBERS or name in PARAMETERS
+        spec = PathFinder.find_spec(name, path) if has_old_names else None
         if spec is not None and isinstance(spec.loader, SourceFileLoader):
             spec.loader = _Renamed(spec.loader.name, spec.loader.path)
         return spec
@@ -57,12 +59,21 @@ class _Moved(MetaPathFinder, Loader):
         module.__spec__ = spec.loader_state
 
 
-def _with_old_keyword(function: Callable[..., Any], old: str, new: str) -> Callable[..., Any]:
+def _with_old_keywords(function: Callable[..., Any], renamed: Mapping[str, str]) -> Callable[..., Any]:
     @wraps(function)
     def call(*args: Any, **kwargs: Any) -> Any:
-        return function(*args, **{new if name == old else name: value for name, value in kwargs.items()})
+        return function(*args, **{renamed.get(name, name): value for name, value in kwargs.items()})
 
     return call
+
+
+def _old_member(new: str) -> property:
+    home, _, name = new.rpartition(":")
+
+    def read(instance: object) -> Any:
+        return getattr(import_module(home), name)(instance) if home else getattr(instance, name)
+
+    return property(read)
 
 
 class _Renamed(SourceFileLoader):
@@ -70,8 +81,13 @@ class _Renamed(SourceFileLoader):
         """Execute the module, and make its old names and keyword arguments work."""
         super().exec_module(module)
         places = NAMES.get(module.__name__, {})
-        for function, (old, new) in PARAMETERS.get(module.__name__, {}).items():
-            setattr(module, function, _with_old_keyword(getattr(module, function), old, new))
+        for path, renamed in PARAMETERS.get(module.__name__, {}).items():
+            class_name, _, function = path.rpartition(".")
+            owner = getattr(module, class_name) if class_name else module
+            setattr(owner, function, _with_old_keywords(getattr(owner, function), renamed))
+        for class_name, renamed in MEMBERS.get(module.__name__, {}).items():
+            for old, new in renamed.items():
+                setattr(getattr(module, class_name), old, _old_member(new))
 
         def find(name: str) -> Any:
             if name not in places:

@@ -15,7 +15,7 @@ from finality.api.backend.server_backend import FollowingBackend, ServedBackend
 from finality.api.caller_identity import Access
 from finality.api.routes.alerts import job_alert_routes
 from finality.api.service import HttpService
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.note_collections import Write
 from finality.features.alerts.listing import Listing
 from finality.host.shared_resources import Shared
@@ -36,7 +36,7 @@ class ApiOptions(NamedTuple):
     drills: Callable[[], list[dict[str, Any]]] = list
     more: Sequence[Any] = ()
     closed: Callable[[], None] = lambda: None
-    figures: Callable[[], list[Figure]] = list
+    figures: Callable[[], list[MetricSample]] = list
     say: Write = read_only
     more_for: Callable[[ServedBackend], Sequence[Any]] = lambda backend: ()
 
@@ -51,7 +51,7 @@ class ApiService(HttpService):
         backend = FollowingBackend(shared, options.noted.connected(options.say), drills=options.drills)
         routes = [*options.more, *options.more_for(backend)]
         super().__init__(backend, access, routes, options.listen, options.cert, options.key)
-        self.more_figures = options.figures
+        self.more_metrics = options.figures
         self.closing.callback(options.closed)
 
 

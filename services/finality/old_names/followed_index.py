@@ -7,7 +7,7 @@ from pathlib import Path
 
 from finality.api.change_feed import ChangeFeed
 from finality.core.log.read_entries import CertifiedEntry
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.index.job_index import JobIndex
 from finality.index.write_index import Change
 from finality.settings import Context
@@ -58,6 +58,6 @@ class FollowedIndex(JobIndex):
         self._feed.begun = begun
         return super().step()
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The metrics of the index and the number of open streams."""
-        return [Figure("finality_streams", self.changes.streams), *super().figures()]
+        return [MetricSample("finality_streams", self.changes.streams), *super().metrics()]

@@ -28,7 +28,7 @@ from finality.features.rollouts.commands import Build
 from finality.features.rollouts.rollout_state import Ledger, Standing
 from finality.index.read_index import IndexReader
 from finality.options import FleetOptions
-from finality.runtime.cached_results import PATIENCE_S
+from finality.runtime.cached_results import TIMEOUT_S
 from finality.settings import Context
 from finality.site.contract_commands import ContractChange, ContractHistory
 from finality.site.open_site import OpenSite
@@ -128,10 +128,10 @@ class _Contracts(ContractStore):
         """Return the applied contracts. In earlier releases, `Given.contracts` was a function."""
         return self._parts.contracts()
 
-    def applied(self, freshness: Freshness = Freshness.RECENT, patience_s: float = PATIENCE_S) -> list[Applied]:
+    def applied(self, freshness: Freshness = Freshness.RECENT, timeout_s: float = TIMEOUT_S) -> list[Applied]:
         return self._parts.contracts()
 
-    def as_set(self, freshness: Freshness = Freshness.RECENT, patience_s: float = PATIENCE_S) -> ContractSet:
+    def as_set(self, freshness: Freshness = Freshness.RECENT, timeout_s: float = TIMEOUT_S) -> ContractSet:
         return self._shared_set(self.applied())
 
     def rollouts(self, freshness: Freshness = Freshness.RECENT) -> Standing:
@@ -175,9 +175,9 @@ class _Status(StatusStore):
         self._parts = parts
 
     def sites(
-        self, name: str = "", freshness: Freshness = Freshness.RECENT, patience_s: float = PATIENCE_S
+        self, name: str = "", freshness: Freshness = Freshness.RECENT, timeout_s: float = TIMEOUT_S
     ) -> list[dict[str, Any]]:
-        return [{"problems": [], **row} for row in self._parts.sites(patience_s) if name in ("", row["site"])]
+        return [{"problems": [], **row} for row in self._parts.sites(timeout_s) if name in ("", row["site"])]
 
     def takeovers(self) -> list[dict[str, Any]]:
         return self._parts.takeovers()

@@ -1,21 +1,6 @@
 """Names of earlier releases that were renamed or moved to another module."""
 
-__all__ = ["NAMES", "PARAMETERS"]
-
-_GIVEN = ("given", "backend")
-PARAMETERS = {  # module: function: the old and the new name of a parameter
-    "finality.api.http.app": {"build_app": _GIVEN},
-    "finality.api.routes.contracts": {"contract_routes": _GIVEN},
-    "finality.api.routes.drills": {"drill_routes": _GIVEN},
-    "finality.api.routes.expected_runs": {"expected_routes": _GIVEN},
-    "finality.api.routes.exports": {"export_routes": _GIVEN},
-    "finality.api.routes.job": {"job_routes": _GIVEN, "visible_job": _GIVEN},
-    "finality.api.routes.jobs": {"jobs_routes": _GIVEN},
-    "finality.api.routes.scaling": {"scaling_routes": _GIVEN},
-    "finality.api.routes.sites": {"site_routes": _GIVEN},
-    "finality.api.routes.streams": {"stream_routes": _GIVEN},
-    "finality.api.routes.summary": {"summary_routes": _GIVEN},
-}
+__all__ = ["NAMES"]
 
 NAMES = {  # module: old name: new name, with its module where that is another
     "finality.components.validator_loop": {
@@ -61,18 +46,19 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "FORGOTTEN_NS": "finality.core.notes:FORGOTTEN_NS",
     },
     "finality.api.access.valid_tokens": {
+        "visitor_of": "principal_of_token",
         "SESSION": "finality.api.access.tokens:SESSION",
         "TOKEN": "finality.api.access.tokens:TOKEN",
         "USE": "finality.api.access.tokens:USE",
     },
-    "finality.index.write_index": {"Said": "finality.index.runs:Run"},
+    "finality.index.write_index": {"Said": "finality.index.runs:StoredRun"},
     "finality.api.service": {
         "ApiOptions": "finality.old_names.api_service:ApiOptions",
         "ApiService": "finality.old_names.api_service:ApiService",
         "VERIFY_S": "finality.api.http.limits:VERIFY_S",
     },
     "finality.api.routes.alerts": {"alert_routes": "finality.old_names.api_service:alert_routes"},
-    "finality.api.routes.sites": {"PATIENCE_S": "finality.runtime.cached_results:PATIENCE_S"},
+    "finality.api.routes.sites": {"PATIENCE_S": "finality.runtime.cached_results:TIMEOUT_S"},
     "finality.cli.actions": {"PAUSE": "finality.features.actions.request_store:PAUSE"},
     "finality.cli.jobs": {"proof_of": "finality.api.operations.jobs:proof_of"},
     "finality.cli.site": {"judge": "finality.cli.site_status:judge"},
@@ -236,9 +222,10 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "Kubernetes": "finality.sources.kubernetes.source:Kubernetes",
         "MAX_BYTES": "finality.sources.reading.limits:MAX_BYTES",
         "MAX_TIME": "finality.core.event:MAX_TIME",
-        "MOST_ATTEMPTS": "finality.sources.kubernetes.status_strings:MOST_ATTEMPTS",
+        "MOST_ATTEMPTS": "finality.sources.kubernetes.status_strings:MAX_ATTEMPTS",
     },
     "finality.sources.kubernetes.states": {
+        "MOST_ATTEMPTS": "MAX_ATTEMPTS",
         "State": "finality.sources.kubernetes.status_strings:State",
         "WORDS": "finality.sources.kubernetes.status_strings:WORDS",
         "code": "finality.sources.kubernetes.status_strings:code",
@@ -289,7 +276,7 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "ReconcilerPorts": "ReconcilerInterfaces",
         "TICK": "finality.core.records:TICK",
     },
-    "finality.core.metrics": {"Meaning": "MetricDefinition"},
+    "finality.core.metrics": {"FIGURES": "METRIC_DEFINITIONS", "Figure": "MetricSample", "Meaning": "MetricDefinition"},
     "finality.core.jobs.fold": {"Made": "EmittedEntry"},
     "finality.core.jobs.entries": {"Made": "EmittedEntry"},
     "finality.core.jobs.unmet_requirements": {"Lack": "UnmetTerms"},
@@ -305,4 +292,41 @@ NAMES = {  # module: old name: new name, with its module where that is another
     "finality.site.takeover.failback_steps": {"WayBack": "FailbackSteps"},
     "finality.site.takeover.preconditions": {"Wanted": "TakeoverRequest", "Seen": "ObservedSite"},
     "finality.site.fork.diverged_outcomes": {"Told": "DivergedOutcome"},
+    "finality.verify.findings": {"Finding": "CheckFailure"},
+    "finality.lab.stack.stack_folder": {"PATIENCE_S": "TIMEOUT_S"},
+    "finality.features.alerts.receivers.interface": {"Rhythm": "SendPolicy"},
+    "finality.api.http.app": {"VISITORS": "PRINCIPALS"},
+    "finality.runtime.cached_results": {"PATIENCE_S": "TIMEOUT_S"},
+    "finality.api.http.limits": {"PAGE_MOST": "MAX_PAGE_SIZE"},
+    "finality.api.http.error_responses": {"VISITOR": "PRINCIPAL"},
+    "finality.api.http.auth_guard": {"VISITOR": "PRINCIPAL", "visitor_of": "authenticated_principal"},
+    "finality.api.http.security_schemes": {"VISITORS": "PRINCIPALS"},
+    "finality.api.routes.jobs": {"PAGE_MOST": "MAX_PAGE_SIZE"},
+    "finality.api.caller_identity": {"Visitor": "Principal"},
+    "finality.features.drills.production.lifecycle": {
+        "MOST_BYTES": "MAX_BYTES",
+        "MOST_LINES": "MAX_LINES",
+        "PATIENCE_S": "TIMEOUT_S",
+    },
+    "finality.features.drills.production.saved_records": {
+        "MOST_LINES": "MAX_LINES",
+        "MOST_WHOLE": "MAX_RECOMPUTED_RECORDS",
+    },
+    "finality.features.drills.production.plan": {"PATIENCE_S": "TIMEOUT_S"},
+    "finality.runtime.telemetry.collect": {"FIGURES": "METRIC_DEFINITIONS"},
+    "finality.features.contracts.admission": {"MOST": "MAX_TENANT_CONTRACTS"},
+    "finality.site.takeover.failback": {"MOST_AGE_MS": "MAX_AGE_MS", "MOST_BEHIND": "MAX_BEHIND"},
+    "finality.sources.kubernetes.operators": {"MOST_ATTEMPTS": "MAX_ATTEMPTS"},
+    "finality.sources.kubernetes.source": {"MOST_ATTEMPTS": "MAX_ATTEMPTS"},
+    "finality.sources.kubernetes.status_strings": {"MOST_ATTEMPTS": "MAX_ATTEMPTS"},
+    "finality.features.schedules.timetable": {"Run": "StartedRun"},
+    "finality.verify.drill_report.check": {"MOST_OF_REPORT": "MAX_REPORT_BYTES"},
+    "finality.verify.drill_report.read_report_folder": {
+        "MOST_BYTES": "MAX_BYTES",
+        "MOST_FILES": "MAX_FILES",
+        "MOST_LINES": "MAX_LINES",
+        "MOST_OF_LINE": "MAX_LINE_BYTES",
+        "MOST_OF_REPORT": "MAX_REPORT_BYTES",
+    },
+    "finality.verify.drill_report.read_site_logs": {"MOST_DIGESTED": "MAX_DIGESTED"},
 }

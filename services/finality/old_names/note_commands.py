@@ -7,7 +7,7 @@ from typing import Any
 
 from finality.api.backend.backend import Backend
 from finality.api.backend.notes import NoteStore
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.operations.alerts import create_silence, remove_silence
 from finality.api.operations.caller import Caller
 from finality.core.errors import FinalityError
@@ -28,7 +28,7 @@ class AlertNotes:
 
     def __init__(self, context: Context) -> None:
         self._shared = _shared_notes(context)
-        self._caller = Caller(Visitor(actor(), "admin", None), is_remote=False)
+        self._caller = Caller(Principal(actor(), "admin", None), is_remote=False)
         self._backend = Backend(lambda: context)
         self._backend.notes = NoteStore(self._write)
         self._backend.notes.take(self._shared.notes, time.time_ns())
@@ -44,7 +44,7 @@ class AlertNotes:
         remove_silence(self._caller, self._backend, ident)
 
     def _write(self, kind: str, ident: str, fields: dict[str, Any] | None, ends: int) -> None:
-        self._shared.notes.say(note_key(kind, ident), fields, time.time_ns(), ends)
+        self._shared.notes.put_note(note_key(kind, ident), fields, time.time_ns(), ends)
         self._shared.write()
 
 

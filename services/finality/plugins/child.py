@@ -20,8 +20,8 @@ from finality.plugins import ActionRequest, JobEvent, ReceiverPlugin, Reject, Re
 __all__ = ["main"]
 
 _BASES = {"source": SourcePlugin, "target": TargetPlugin, "receiver": ReceiverPlugin}
-_MOST_EVENTS = 1_000
-_MOST_METRICS = 32
+_MAX_EVENTS = 1_000
+_MAX_METRICS = 32
 _TEXT = 300
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
@@ -45,7 +45,8 @@ class _Child:
             return {"result": "failed", "text": f"{type(error).__name__} at {place}: {error}"[:_TEXT]}
 
     def _check(self, name: str, kind: str, settings: dict[str, Any]) -> None:
-        group, base = f"finality.{kind}s", _BASES[kind]
+        group = f"finality.{kind}s"
+        base = _BASES[kind]
         found = entry_points(group=group)
         if name not in found.names:
             installed = ", ".join(sorted(found.names)) or "none"
@@ -66,9 +67,9 @@ class _Child:
 
     def _map(self, value: str, headers: dict[str, str]) -> list[dict[str, Any]]:
         found = self._plugin.map(b64decode(value), {name: b64decode(text) for name, text in headers.items()})
-        events = list(islice(found, _MOST_EVENTS + 1))
-        if len(events) > _MOST_EVENTS:
-            raise Reject(f"the record has more than {_MOST_EVENTS} events")
+        events = list(islice(found, _MAX_EVENTS + 1))
+        if len(events) > _MAX_EVENTS:
+            raise Reject(f"the record has more than {_MAX_EVENTS} events")
         return [_plain(event) for event in events]
 
     def _run(self, **request: Any) -> str:
@@ -80,7 +81,7 @@ class _Child:
     def _metrics(self) -> dict[str, float]:
         """Return the plugin's metrics, or {} on any error, which must not turn a finished action into a failed one."""
         try:
-            found = islice(self._plugin.metrics().items(), _MOST_METRICS) if self._is_started else ()
+            found = islice(self._plugin.metrics().items(), _MAX_METRICS) if self._is_started else ()
             return {str(name)[:64]: float(value) for name, value in found if math.isfinite(value)}
         except Exception:
             return {}
@@ -102,7 +103,8 @@ def _nanoseconds(name: str, moment: datetime | None) -> str:
 
 def main() -> None:
     """Serve requests. What the plugin prints goes to standard error, and it cannot read the requests."""
-    requests, replies = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
+    requests = os.fdopen(os.dup(0), "rb")
+    replies = os.fdopen(os.dup(1), "wb")
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     os.dup2(2, 1)
     faulthandler.register(signal.SIGUSR1, replies)

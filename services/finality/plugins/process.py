@@ -75,12 +75,12 @@ class PluginProcess:
         self.metrics = answer.get("metrics", self.metrics)
         return Reply(answer["result"], " ".join(answer.get("text", "").split()), answer.get("value"))
 
-    def end(self, patience_s: float) -> int:
+    def end(self, timeout_s: float) -> int:
         """End the process and the programs that it started, and return its exit status."""
         for pipe in self._pipes:
             pipe.close()
         with suppress(subprocess.TimeoutExpired):
-            self._child.wait(patience_s)
+            self._child.wait(timeout_s)
         if self._child.returncode is None:
             with suppress(ProcessLookupError, PermissionError):
                 os.killpg(self._child.pid, signal.SIGKILL)

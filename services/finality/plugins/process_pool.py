@@ -11,7 +11,7 @@ from typing import Any
 
 import msgspec
 
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.options import PluginOptions
 from finality.plugins.process import PluginProcess, Reply
 from finality.settings.flattened import SECRET_NAME
@@ -90,17 +90,21 @@ class ManagedPlugin:
         for process in idle:
             self._put_back(process)
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The metrics. The plugin's own numbers are added up over its processes."""
         with self._lock:
-            calls, running = dict(self.calls), list(self._running)
+            calls = dict(self.calls)
+            running = list(self._running)
         own: dict[str, float] = {}
         for name, value in (item for process in running for item in process.metrics.items()):
             own[name] = own.get(name, 0) + value
         return [
-            Figure("finality_plugin_up", int(not self.trouble), (self.name, self.options.kind)),
-            *(Figure("finality_plugin_calls_total", count, (self.name, result)) for result, count in calls.items()),
-            *(Figure("finality_plugin_value", value, (self.name, name)) for name, value in own.items()),
+            MetricSample("finality_plugin_up", int(not self.trouble), (self.name, self.options.kind)),
+            *(
+                MetricSample("finality_plugin_calls_total", count, (self.name, result))
+                for result, count in calls.items()
+            ),
+            *(MetricSample("finality_plugin_value", value, (self.name, name)) for name, value in own.items()),
         ]
 
     def _take(self) -> tuple[PluginProcess | None, Reply]:

@@ -16,10 +16,10 @@ from finality.clock import NS_PER_S, SystemClock
 from finality.core.errors import FinalityError, Retry
 from finality.core.interfaces import Clock
 
-__all__ = ["PATIENCE_S", "Answer", "KeptAnswer"]
+__all__ = ["TIMEOUT_S", "Answer", "KeptAnswer"]
 
 T = TypeVar("T")
-PATIENCE_S = 10.0  # A caller waits this long for a renewal.
+TIMEOUT_S = 10.0  # A caller waits this long for a renewal.
 _SPARE_S = 60.0  # The maximum age of an answer is this much more than `fresh_s`.
 
 
@@ -52,13 +52,13 @@ class KeptAnswer(Generic[T]):
         self._is_suspect = False  # The last renewal has failed, or the value was expired since.
         self._generation = 0
 
-    def __call__(self, patience_s: float = PATIENCE_S) -> T:
+    def __call__(self, timeout_s: float = TIMEOUT_S) -> T:
         """Return a value below the maximum age. Raises the error of `ask`, or `Retry` if that takes too long."""
-        return self._read(patience_s, self._fresh_s + _SPARE_S).value
+        return self._read(timeout_s, self._fresh_s + _SPARE_S).value
 
-    def read(self, patience_s: float = PATIENCE_S) -> Answer[T]:
+    def read(self, timeout_s: float = TIMEOUT_S) -> Answer[T]:
         """Return the cached value, however old it is. Raises the fetch's error only if no value was ever fetched."""
-        return self._read(patience_s, float("inf"))
+        return self._read(timeout_s, float("inf"))
 
     def renew(self) -> T:
         """Fetch a new value now, on the caller's thread, and cache it."""
@@ -85,7 +85,7 @@ class KeptAnswer(Generic[T]):
         self.expire()
         self._known = []
 
-    def _read(self, patience_s: float, max_age_s: float) -> Answer[T]:
+    def _read(self, timeout_s: float, max_age_s: float) -> Answer[T]:
         with self._lock:
             now_s = self._now_s()
             last = self._last(max_age_s)
@@ -93,10 +93,10 @@ class KeptAnswer(Generic[T]):
                 return last
             renewal = self._start_renewal()
             is_recent = last is not None and not last.is_stale and last.age_s < 2 * self._fresh_s
-            if last is not None and (is_recent or now_s - self._renewal_started_s >= patience_s):
+            if last is not None and (is_recent or now_s - self._renewal_started_s >= timeout_s):
                 return last
         try:
-            return Answer(renewal.result(patience_s))
+            return Answer(renewal.result(timeout_s))
         except (TimeoutError, FinalityError) as error:
             with self._lock:
                 last = self._last(max_age_s)

@@ -25,7 +25,7 @@ _MS = 10**6
 _LOOK_S = 2.0
 _FRESH_NS = 15 * 10**9
 _SHORTEST_INTERVAL_MS = 15_000  # Between two holds, every postponed timer must have time to fire.
-_PATIENCE_MS = 6 * 3_600_000  # for an item that fails while others can be read
+_TIMEOUT_MS = 6 * 3_600_000  # for an item that fails while others can be read
 
 
 class Expected(NamedTuple):
@@ -79,7 +79,7 @@ class CollectorHolds:
     def _holds(self, name: str, expected: Expected, position: Position, now: int) -> bool:
         saved = max(position.saved, position.ahead_saved)
         slack = expected.interval + expected.ingest
-        failing = {item: since for item, since in position.failing.items() if saved - since <= _PATIENCE_MS}
+        failing = {item: since for item, since in position.failing.items() if saved - since <= _TIMEOUT_MS}
         awaited = [item for item in expected.items if item in failing or item not in position.failing]
         until = min((position.ahead.get(item, position.until) for item in awaited), default=position.until)
         outage_end = position.gaps[-1][1] if position.gaps else 0
@@ -139,6 +139,6 @@ class CollectorWatch:
                 self._answer = self._clock.monotonic_ns(), scopes
             except FinalityError as error:
                 text = f"deadlines wait for the jobs of all collectors, because their positions cannot be read: {error}"
-                SERVICE_LOG.begins("positions_unread", text, calm_s=30.0)
+                SERVICE_LOG.begins("positions_unread", text, quiet_period_s=30.0)
         if tail is not None:
             tail.close()

@@ -15,7 +15,7 @@ from math import inf
 
 from finality.core.alerts import FAILURE_NAMES, Failure
 from finality.core.errors import Fenced, FinalityError, IntegrityFault
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.runtime.service_log import SERVICE_LOG
 
 __all__ = ["FAILURES", "FATAL", "Failures", "describe_error"]
@@ -68,10 +68,10 @@ class Failures:
             self._open = {key: row for key, row in self._open.items() if row[1] > now}
             return [failure for failure, _ in self._open.values()]
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The number of open alerts of each name."""
         counts = Counter(row.name for row in self.current())
-        return [Figure("finality_failed_parts", counts[name], (name,)) for name in FAILURE_NAMES]
+        return [MetricSample("finality_failed_parts", counts[name], (name,)) for name in FAILURE_NAMES]
 
 
 FAILURES = Failures()

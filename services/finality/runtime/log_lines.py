@@ -28,7 +28,7 @@ _COLOURS = {"warning": "\033[33m", "error": "\033[31m"}
 _PLAIN = "\033[0m"
 _FIRST = ("time", "level", "event", "message")
 _LONGEST = 2_000  # characters of one text
-_LIBRARY_CALM_S = 60.0  # The Kafka client suppresses a message that it logged within the last 30 s.
+_LIBRARY_QUIET_PERIOD_S = 60.0  # The Kafka client suppresses a message that it logged within the last 30 s.
 
 
 def open_lines(log: ServiceLog, form: str, level: str, secrets: tuple[str, ...] = (), **bound: str) -> Format:
@@ -127,4 +127,4 @@ class LibraryLines(logging.Handler):
 
     def emit(self, record: logging.LogRecord) -> None:
         """Forward a log record at debug level, with rate limiting."""
-        self._log.begins(self._state, record.getMessage(), calm_s=_LIBRARY_CALM_S, level="debug")
+        self._log.begins(self._state, record.getMessage(), quiet_period_s=_LIBRARY_QUIET_PERIOD_S, level="debug")

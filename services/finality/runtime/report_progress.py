@@ -6,7 +6,7 @@ from collections.abc import Collection
 from time import monotonic, sleep
 
 from finality.core.errors import FinalityError
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.read_to_end import end_offsets
 from finality.kafka.retention.output_progress import Published, append_progress
@@ -52,7 +52,7 @@ class ProgressReports:
         if self._appender is not None:
             self._appender.flush(_DRAIN_S)
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return an empty list, because this loop has no metrics."""
         return []
 

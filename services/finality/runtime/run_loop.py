@@ -12,11 +12,11 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from types import FrameType
-from typing import Protocol, TypeVar
+from typing import Any, Protocol, TypeVar
 
 from finality.clock import SystemClock
 from finality.core.errors import DependencyError, Disposition, FinalityError
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.kafka.client.switch_interval import SWITCH_INTERVAL
 from finality.runtime.free_memory import FREED_MEMORY
 from finality.runtime.service_log import ServiceLog, plain_lines
@@ -28,6 +28,7 @@ __all__ = [
     "Stop",
     "SystemClock",
     "drain",
+    "metrics_of",
     "patiently",
     "run_loop",
     "run_steps",
@@ -38,7 +39,7 @@ T = TypeVar("T")
 
 _REST_S = 0.001  # the sleep after an idle step, so that a loop with full windows lets its sinks' threads run
 _BACKOFF_S = (0.1, 0.2, 0.5, 1.0, 2.0, 5.0)
-_CALM_S = 15.0  # Ingest reports unresponsive brokers every ten seconds.
+_QUIET_PERIOD_S = 15.0  # Ingest reports unresponsive brokers every ten seconds.
 
 
 Said = ServiceLog | Callable[[str], None]  # Earlier releases accepted a function that prints lines.
@@ -54,11 +55,17 @@ class Loop(Protocol):
     def step(self) -> int:
         """Run one iteration, and return the number of records read."""
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the service's metrics. Another thread calls this."""
 
     def close(self) -> None:
         """Release the loop's resources."""
+
+
+def metrics_of(loop: Loop) -> list[MetricSample]:
+    """Return a loop's metrics. A loop that was written for an earlier release calls that method `figures`."""
+    old_loop: Any = loop
+    return loop.metrics() if hasattr(loop, "metrics") else old_loop.figures()
 
 
 def drain(loop: Loop) -> None:
@@ -77,9 +84,9 @@ class CombinedLoop:
         """Step each loop, and return the total number of records read."""
         return sum([loop.step() for loop in self.loops])
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the metrics of all loops."""
-        return [figure for loop in self.loops for figure in loop.figures()]
+        return [sample for loop in self.loops for sample in metrics_of(loop)]
 
     def drain(self) -> None:
         """Drain each loop."""
@@ -179,7 +186,7 @@ def run_steps(step: Callable[[], int], log: ServiceLog, pulse: Pulse, stop: Stop
         except FinalityError as error:
             if error.disposition is not Disposition.RETRY:
                 raise
-            log.begins("waiting", f"waiting: {error}", calm_s=_CALM_S)
+            log.begins("waiting", f"waiting: {error}", quiet_period_s=_QUIET_PERIOD_S)
             log.look()
             pulse.wait(str(error))
             stop.back_off(failures)

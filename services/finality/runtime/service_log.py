@@ -5,7 +5,7 @@ often it is reported in between. So neither a broker that is down all night nor 
 disk. A text that differs only in its numbers is not logged again. A different cause of the same condition is, up to
 five causes.
 
-A condition ends when a caller ends it, or when it has not been reported for `calm_s` seconds. That time doubles
+A condition ends when a caller ends it, or when it has not been reported for `quiet_period_s` seconds. That time doubles
 whenever the condition returns soon after it ended. Some conditions are never reported by a loop: an unreachable vote
 store, for example, does not interrupt any. For those, a check runs every second, and several failures in a row begin
 the condition.
@@ -32,10 +32,10 @@ Write = Callable[[Level, str, str, Mapping[str, object]], None]  # Arguments: le
 _Key = tuple[str, str]  # The name of a condition and its subject.
 
 _AGAIN_S = 300.0
-_CALM_S = 5.0  # The `calm_s` of a condition that a periodic check detects.
+_QUIET_PERIOD_S = 5.0  # The `quiet_period_s` of a condition that a periodic check detects.
 _LOOK_S = 1.0
-_PATIENCE = 5  # Consecutive failed checks that begin a condition.
-_MOST_CAUSES = 5
+_MAX_FAILED_CHECKS = 5  # Consecutive failed checks that begin a condition.
+_MAX_CAUSES = 5
 _NUMBER = re.compile(r"\d+")
 
 
@@ -56,13 +56,13 @@ class _State:
     already logged, with their numbers removed. `returns` counts how often it came back soon after it ended.
     """
 
-    __slots__ = ("began", "calm_s", "first", "level", "returns", "said", "seen", "text", "told", "values")
+    __slots__ = ("began", "first", "level", "quiet_period_s", "returns", "said", "seen", "text", "told", "values")
 
     def __init__(self, level: Level, text: str, now: float) -> None:
         self.level = level
         self.first = self.text = text
         self.began = self.seen = self.said = now
-        self.calm_s: float | None = None
+        self.quiet_period_s: float | None = None
         self.returns = 0
         self.told: set[str] = set()
         self.values: Mapping[str, object] = {}
@@ -109,13 +109,13 @@ class ServiceLog:
         state: str,
         text: str,
         about: str = "",
-        calm_s: float | None = None,
+        quiet_period_s: float | None = None,
         level: Level = "warning",
         **values: object,
     ) -> None:
         """Report that an ongoing problem has begun or still lasts. Repeated reports are not logged again each time."""
         with self._lock:
-            self._note((state, about), text, calm_s, level, values)
+            self._note((state, about), text, quiet_period_s, level, values)
 
     def ends(self, state: str, text: str = "", about: str = "", **values: object) -> None:
         """Log that an ongoing problem has ended."""
@@ -126,7 +126,7 @@ class ServiceLog:
                 self._say("warning", state, text, {**values, "state": "over"})
 
     def asks(
-        self, state: str, ask: Callable[[], str], about: str = "", patience: int = _PATIENCE, **values: object
+        self, state: str, ask: Callable[[], str], about: str = "", patience: int = _MAX_FAILED_CHECKS, **values: object
     ) -> None:
         """Register a check that runs every second and returns a problem, or "" if there is none.
 
@@ -156,9 +156,9 @@ class ServiceLog:
                 trouble = question.ask()
                 question.in_row = question.in_row + 1 if trouble else 0
                 if trouble and (question.in_row >= question.patience or key in self._states):
-                    self._note(key, trouble, _CALM_S, "warning", question.values, causes=1)
+                    self._note(key, trouble, _QUIET_PERIOD_S, "warning", question.values, causes=1)
             for key, state in list(self._states.items()):
-                if state.calm_s is not None and now - state.seen > state.calm_s:
+                if state.quiet_period_s is not None and now - state.seen > state.quiet_period_s:
                     self._over(key, "", state.seen)
                 elif now - state.said >= _AGAIN_S:
                     state.said = now
@@ -170,10 +170,10 @@ class ServiceLog:
         self,
         key: _Key,
         text: str,
-        calm_s: float | None,
+        quiet_period_s: float | None,
         level: Level,
         values: Mapping[str, object],
-        causes: int = _MOST_CAUSES,
+        causes: int = _MAX_CAUSES,
     ) -> None:
         """Record a condition, and log at most `causes` different texts for it.
 
@@ -190,7 +190,7 @@ class ServiceLog:
         state.seen = now
         state.text = text
         state.values = values
-        state.calm_s = None if calm_s is None else min(calm_s * 2**state.returns, _AGAIN_S)
+        state.quiet_period_s = None if quiet_period_s is None else min(quiet_period_s * 2**state.returns, _AGAIN_S)
         words = _NUMBER.sub("", text)
         if words not in state.told and len(state.told) < causes:
             state.told.add(words)
@@ -253,5 +253,5 @@ class _Troubled(Protocol):
 def tell_troubles(state: str, about: str, *drivers: _Troubled, **values: object) -> None:
     """Log a condition when one of these drivers reports a problem for several seconds."""
     SERVICE_LOG.asks(
-        state, lambda: next((row.trouble for row in drivers if row.trouble), ""), about, _PATIENCE, **values
+        state, lambda: next((row.trouble for row in drivers if row.trouble), ""), about, _MAX_FAILED_CHECKS, **values
     )

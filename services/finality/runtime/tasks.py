@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from finality.core.alerts import TASK_FAILED
 from finality.core.errors import DependencyError
 from finality.core.interfaces import Clock
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.runtime.failure_alerts import FAILURES, FATAL, describe_error
 from finality.runtime.service_log import SERVICE_LOG
 
@@ -16,7 +16,7 @@ __all__ = ["STEP_BUDGET_NS", "Task", "TaskTable"]
 
 STEP_BUDGET_NS = 200_000_000  # A task with more work than this leaves the rest for its next step.
 _BACKOFF_S = (0.5, 1.0, 2.0, 5.0, 10.0, 20.0)
-_PATIENCE_S = 30.0  # A dependency may be unavailable for this long before the task raises a system alert.
+_TIMEOUT_S = 30.0  # A dependency may be unavailable for this long before the task raises a system alert.
 
 
 @dataclass
@@ -71,10 +71,10 @@ class TaskTable:
             if task.every_s:
                 task.due_s = min(task.due_s, latest)
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return a metric with the time at which each task last succeeded."""
         name = "finality_task_last_success_timestamp_seconds"
-        return [Figure(name, task.succeeded_ns / 1e9, (task.name,)) for task in self._tasks]
+        return [MetricSample(name, task.succeeded_ns / 1e9, (task.name,)) for task in self._tasks]
 
     def close(self) -> None:
         """End the alerts of these tasks."""
@@ -111,7 +111,7 @@ class TaskTable:
         cause = describe_error(error)
         # This state makes the component unready, and rolls back a reload that caused the failure.
         SERVICE_LOG.begins("waiting", f"waiting to retry the task {task.name}: {cause}", task.name)
-        if not isinstance(error, DependencyError) or now - task.failing_since_s >= _PATIENCE_S:
+        if not isinstance(error, DependencyError) or now - task.failing_since_s >= _TIMEOUT_S:
             text = f"the {self._owner}'s task {task.name} is failing and will be retried: {cause}"
             FAILURES.report(TASK_FAILED, task.name, text)
 

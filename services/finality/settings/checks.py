@@ -36,8 +36,8 @@ _PRIVATE = (".svc", ".local", ".internal", ".lan", ".home.arpa")  # Kubernetes: 
 _APPRISE = re.compile(r"[A-Za-z0-9]{2,32}://\S{0,4000}")
 _SMTP = re.compile(r"smtps?://([\w.%+-]+@)?(?:[\w.-]+|\[[0-9a-f:]+\])(?::([0-9]{1,5}))?/?", re.ASCII)
 _EMAIL = re.compile(r"[\w.%+'-]{1,64}@[\w.-]{1,255}", re.ASCII)
-_MOST_RECIPIENTS = 50
-_MOST_ALLOWED = 1_000
+_MAX_RECIPIENTS = 50
+_MAX_ALLOWED = 1_000
 _PREFIX = re.compile(r"(?:/[A-Za-z0-9_~-][A-Za-z0-9._~-]{0,62}){0,8}")
 _OWN_PATHS = ("api", "assets", "contracts", "drills", "fleets", "jobs", "series", "sites")
 _LEAST_SECRET = 16  # In characters. A shorter secret could be guessed from an observed delivery.
@@ -319,8 +319,8 @@ def _wrong_allow(row: ReceiverOptions) -> str:
             "tenants, contracts, causes, owners and labels apply only to recipients; add those, or remove the filters"
         )
     for tenant, entries in row.allow.items():
-        if len(entries) > _MOST_ALLOWED:
-            return f"allow.{tenant} may have at most {_MOST_ALLOWED:,} entries"
+        if len(entries) > _MAX_ALLOWED:
+            return f"allow.{tenant} may have at most {_MAX_ALLOWED:,} entries"
         for entry in entries:
             if row.kind == "slack" and not SLACK_CHANNEL.fullmatch(entry):
                 return f"allow.{tenant}: {entry[:80]!r} is not a channel; write each one in full, such as #data-oncall"
@@ -349,9 +349,9 @@ def _wrong_email(row: ReceiverOptions) -> str:
         return "url must have the form smtp://USER@HOST:587 or smtps://USER@HOST:465; the password belongs in key"
     if bool(server[1]) != bool(row.key or row.key_file):
         return "specify both a user in url and a password in key or key_file, or neither"
-    has_audience = bool(row.recipients or row.allow) and len(row.recipients) <= _MOST_RECIPIENTS
+    has_audience = bool(row.recipients or row.allow) and len(row.recipients) <= _MAX_RECIPIENTS
     if not has_audience or not all(map(_EMAIL.fullmatch, (row.sender, *row.recipients))):
-        return f"sender and 1 to {_MOST_RECIPIENTS} recipients must be plain addresses, such as oncall@example.com"
+        return f"sender and 1 to {_MAX_RECIPIENTS} recipients must be plain addresses, such as oncall@example.com"
     return ""
 
 

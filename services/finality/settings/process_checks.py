@@ -13,8 +13,8 @@ from finality.settings.tables import Context
 __all__ = ["check_process_tables", "check_range", "checked_duration", "seconds"]
 
 _NAME = re.compile(r"[a-z][a-z0-9-]{0,39}")
-_MOST_PLUGINS = 32
-_MOST_BYTES = 65_536
+_MAX_PLUGINS = 32
+_MAX_BYTES = 65_536
 
 
 def seconds(duration: str) -> float:
@@ -27,15 +27,15 @@ def check_process_tables(context: Context) -> None:
     check_range(context, "reload.drain", context.reload.drain, "1h")
     check_range(context, "reload.probe", context.reload.probe, "10m")
     check_range(context, "watchdog.timeout", context.watchdog.timeout, "1d")
-    if len(context.plugins) > _MOST_PLUGINS:
-        raise UsageError(f"{context.path}: there are {len(context.plugins)} plugins; use at most {_MOST_PLUGINS}")
+    if len(context.plugins) > _MAX_PLUGINS:
+        raise UsageError(f"{context.path}: there are {len(context.plugins)} plugins; use at most {_MAX_PLUGINS}")
     for name, row in context.plugins.items():
         place = f"{context.path}: plugins.{name}"
         if not _NAME.fullmatch(name):
             raise UsageError(f"{place}: use up to 40 of a-z, 0-9 and '-' as the name, starting with a letter")
         # Ingest waits for a source, and must report to its consumer group in time.
         check_range(context, f"plugins.{name}.timeout", row.timeout, "20s" if row.kind == "source" else "1h")
-        if len(msgspec.json.encode(row.settings)) > _MOST_BYTES:
+        if len(msgspec.json.encode(row.settings)) > _MAX_BYTES:
             raise UsageError(f"{place}.settings is larger than 64 KiB; move large values to a file")
     for name, receiver in context.alerts.receivers.items():
         place = f"{context.path}: alerts.receivers.{name}"

@@ -15,7 +15,7 @@ from finality.site.open_site import open_site, redis_options, vote_store_of
 
 __all__ = ["check_servers", "judge", "told_limits"]
 
-_PATIENCE_S = 2.0
+_TIMEOUT_S = 2.0
 _OLDEST = (7, 0)
 _APART_S = 5.0  # The tolerated clock skew, which is the same as between voters.
 
@@ -25,7 +25,7 @@ def check_servers(context: Context, name: str, wall: Callable[[], float] = time.
     site = open_site(context, name)
     found: list[Difference] = []
     if site.redis.all:
-        store = vote_store_of(site, context.site(name).voters[0], "check", _PATIENCE_S)
+        store = vote_store_of(site, context.site(name).voters[0], "check", _TIMEOUT_S)
         try:
             store.check()
             troubles = store.troubles

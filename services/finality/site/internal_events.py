@@ -16,7 +16,7 @@ from finality.sources.canonical_parsing.strip_new_fields import older_record
 __all__ = ["OwnEvents"]
 
 _SOURCE = "canonical"
-_PATIENCE_S = 10.0
+_TIMEOUT_S = 10.0
 
 
 class OwnEvents:
@@ -26,7 +26,7 @@ class OwnEvents:
     """
 
     def __init__(self, site: OpenSite, writer: EventWriter | None = None) -> None:
-        self._writer = writer or EventWriter.to_kafka(site.kafka, site.names.raw(_SOURCE), _PATIENCE_S)
+        self._writer = writer or EventWriter.to_kafka(site.kafka, site.names.raw(_SOURCE), _TIMEOUT_S)
         self._switch = FoldSwitch(site)
         self._headers = ((ADMITTED, b"own"),) if site.context.tenants else ()
 

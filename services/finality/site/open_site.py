@@ -38,12 +38,12 @@ class OpenSite:
     `is_mirrored` is true if an external mirror, such as MirrorMaker 2, replicates to it.
     """
 
-    def __init__(self, context: Context, site: str, generation: int = 0, patience_s: float = 8.0) -> None:
+    def __init__(self, context: Context, site: str, generation: int = 0, timeout_s: float = 8.0) -> None:
         self.context = context
         self.name = site
         self.kafka = KafkaSettings.of(context.site(site).kafka)
         self.redis = context.site(site).redis
-        greet(self.kafka, patience_s)
+        greet(self.kafka, timeout_s)
         names = Names.of(context.namespace, generation or 1)
         record = read_genesis(self.kafka, names)
         self.genesis_value = record.value
@@ -85,13 +85,13 @@ class OpenSite:
         return Mirrored(self.tail(kind, partition, Home(self.genesis.site, self.genesis.generation)))
 
 
-def open_site(context: Context, site: str, generation: int = 0, patience_s: float = 8.0) -> OpenSite:
+def open_site(context: Context, site: str, generation: int = 0, timeout_s: float = 8.0) -> OpenSite:
     """Open a site that has been set up. Raises `UsageError` or `DependencyError`.
 
-    `generation` selects an earlier generation of its topics; 0 means the newest complete one. `patience_s` is the
+    `generation` selects an earlier generation of its topics; 0 means the newest complete one. `timeout_s` is the
     timeout for the first response from its Kafka.
     """
-    return OpenSite(context, site, generation, patience_s)
+    return OpenSite(context, site, generation, timeout_s)
 
 
 class KnownSites:

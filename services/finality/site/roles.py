@@ -29,7 +29,7 @@ from finality.site.fork.query_sites import was_planned
 from finality.site.open_site import OpenSite, open_site
 from finality.site.replication_lag import lag_of
 from finality.site.status import status_of
-from finality.site.takeover.failback import MOST_AGE_MS, MOST_BEHIND, left_by
+from finality.site.takeover.failback import MAX_AGE_MS, MAX_BEHIND, left_by
 
 __all__ = ["Said", "problems_of", "roles_of", "standby_problem", "statuses_of"]
 
@@ -184,6 +184,6 @@ def standby_problem(document: dict[str, Any], lags: list[dict[str, Any]]) -> str
             f"the standby {name} cannot take over: it has {counted(running, 'running voter')}, needs "
             f"{document['quorum']}, and is {lag}; start it with 'finality serve --site {name}'"
         )
-    if records > MOST_BEHIND or age_ms > MOST_AGE_MS:
+    if records > MAX_BEHIND or age_ms > MAX_AGE_MS:
         return f"the standby {name} is {lag}; check its copier, and see 'finality site lag'"
     return ""

@@ -15,7 +15,7 @@ from finality.kafka.send_command import read_control
 from finality.kafka.snapshots_topic import read_checkpoint, stored_snapshots, why_unavailable
 from finality.settings import Context
 from finality.site.open_site import OpenSite, open_site
-from finality.verify.history import Run, Stored, verify_history
+from finality.verify.history import LogRange, Stored, verify_history
 
 __all__ = ["check_records", "verify_partition"]
 
@@ -27,8 +27,10 @@ def verify_partition(context: Context, site: str, partition: int) -> dict[str, A
     handle = open_site(context, site)
     firsts = _first_offsets(handle, partition)
     is_aged = any(firsts.values())
-    log = [Run(firsts["log"], partial(handle.records, "log", partition))]
-    inputs = [Run(firsts["input"], partial(handle.records, "input", partition), wait=partial(_wait, handle, partition))]
+    log = [LogRange(firsts["log"], partial(handle.records, "log", partition))]
+    inputs = [
+        LogRange(firsts["input"], partial(handle.records, "input", partition), wait=partial(_wait, handle, partition))
+    ]
     commands = [row.value for row in read_control(handle.kafka, handle.names).commands] if firsts["log"] else []
     stored = Stored(log, inputs, _snapshots(handle, partition, with_checkpoint=is_aged), commands)
     try:
@@ -46,7 +48,7 @@ def verify_partition(context: Context, site: str, partition: int) -> dict[str, A
 
 def check_records(site: OpenSite, partition: int, log: Iterable[Record], inputs: Iterable[Record]) -> dict[str, Any]:
     """The verdict on the given records of one partition. Both logs must be complete."""
-    stored = Stored([Run(0, lambda offset: log)], [Run(0, lambda offset: inputs)])
+    stored = Stored([LogRange(0, lambda offset: log)], [LogRange(0, lambda offset: inputs)])
     return verify_history(site.genesis_value, partition, site.home, stored)
 
 

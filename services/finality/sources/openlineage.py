@@ -117,8 +117,8 @@ _LAST_WORDS = {"SUCCEEDED": 1, "INCONCLUSIVE": 1, "SKIPPED": 2, "CANCELLED": 2, 
 _AIRFLOW = "its OpenLineage events (package apache-airflow-providers-openlineage)"
 _SPARK = "its OpenLineage events (spark.extraListeners=io.openlineage.spark.agent.OpenLineageSparkListener)"
 _PARTS = PartReader(WANTED)
-_MOST_TASKS = 4096
-_MOST_LABELS = 32
+_MAX_TASKS = 4096
+_MAX_LABELS = 32
 _NO_ZONE = "without a zone: name it with --zone, or in the setting zone"
 
 
@@ -354,8 +354,8 @@ class OpenLineage:
 
     def _last_words(self, seen: _Seen, words: dict[str, Any], unknown: list[str]) -> Iterator[Event]:
         """Yield an event for each task that, according to the end of its DAG run, ended without success."""
-        if len(words) > _MOST_TASKS:
-            raise Rejected("TOO_MANY_TASKS", f"{len(words)} tasks, at most {_MOST_TASKS}")
+        if len(words) > _MAX_TASKS:
+            raise Rejected("TOO_MANY_TASKS", f"{len(words)} tasks, at most {_MAX_TASKS}")
         dag_run = self._key("run", seen.run_id)
         for task_id, said in words.items():
             word = said.lower() if type(said) is str else ""
@@ -430,7 +430,7 @@ def _labels(job_facets: dict[str, Any], run_facets: dict[str, Any]) -> dict[str,
         if "tags" not in facets:
             continue
         tags = object_at(facets, "tags").get("tags")
-        for tag in tags[:_MOST_LABELS] if type(tags) is list else ():
+        for tag in tags[:_MAX_LABELS] if type(tags) is list else ():
             key = text_at(tag, "key") if type(tag) is dict else ""
             if key and key.isascii():  # Label names are hashed, and only ASCII sorts the same everywhere.
                 labels[key[:128]] = clip(text_at(tag, "value"), 128)

@@ -163,7 +163,8 @@ class Temporal:
         unknown = sorted({step.type for step in steps} - _KNOWN)
         base = self._about(first) | _reset(steps)
         events = [_state_event(base, step) for step in steps if step.type in _STATES]
-        latest, last = events[-1], steps[-1]
+        latest = events[-1]
+        last = steps[-1]
         if latest.phase not in ENDED and str(last.number) != latest.revision:
             at, precision = last.time
             events.append(replace(latest, revision=str(last.number), at=at, precision=precision))
@@ -219,12 +220,15 @@ def _histories(readings: Iterator[Reading]) -> Iterator[Reading]:
         turn = (number > latest) - (number < latest)
         if group and (not number or not turn or direction == -turn or size > MAX_BYTES):
             yield _joined(group)
-            group, direction, size = [], 0, 0
+            group = []
+            direction = 0
+            size = 0
         elif group:
             direction = turn
         if number:
             group.append(reading)
-            latest, size = number, size + len(reading.value)
+            latest = number
+            size = size + len(reading.value)
         else:
             yield reading
     if group:
@@ -256,7 +260,8 @@ def _steps(document: Any) -> list[_Step]:
     for item in box:
         if type(item) is not dict:
             raise Rejected("BAD_FIELD", "a history event is no object")
-        number, word = number_text(item.get("eventId", item.get("event_id"))), _type_of(item)
+        number = number_text(item.get("eventId", item.get("event_id")))
+        word = _type_of(item)
         if not number or not 0 < int(number) <= MAX_TIME or not word:
             raise Rejected("BAD_FIELD", f"a history event needs eventId and eventType, not {number:.40} {word:.40}")
         step = _Step(int(number), word, item)
@@ -343,7 +348,8 @@ def _ending(step: _Step) -> tuple[str, str]:
         return "CONTINUED", "RETRY"
     if phase != "CONTINUED":
         return phase, reason
-    initiator, failure = step.about.get("initiator"), object_at(step.about, "failure")
+    initiator = step.about.get("initiator")
+    failure = object_at(step.about, "failure")
     if _is(initiator, "Retry", 2):
         return "CONTINUED", "RETRY"
     if not _is(initiator, "CronSchedule", 3):

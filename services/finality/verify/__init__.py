@@ -1,5 +1,5 @@
 """Checks the invariants that must hold after any fault. Each check is a pure function that returns the violations
-(`Finding`) in a set of records.
+(`CheckFailure`) in a set of records.
 
 | finding | an item is |
 | --- | --- |
@@ -23,12 +23,12 @@ from finality.verify.check_input import check_sent
 from finality.verify.check_log import LogReport, check_log
 from finality.verify.check_outcomes import check_outcomes, said_of_jobs
 from finality.verify.compare_logs import FarLog, compare_logs
-from finality.verify.findings import Finding, compare_sequences
+from finality.verify.findings import CheckFailure, compare_sequences
 
 __all__ = [
+    "CheckFailure",
     "CopyReport",
     "FarLog",
-    "Finding",
     "LogReport",
     "check_copy",
     "check_log",

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from finality.core.log.partition_copy import Tail, carried
 from finality.core.records import COPY, Record, decode_copy
-from finality.verify.findings import Finding, compare_sequences
+from finality.verify.findings import CheckFailure, compare_sequences
 
 __all__ = ["CopyEnd", "CopyReport", "check_copy"]
 
@@ -55,7 +55,7 @@ class CopyReport(NamedTuple):
     records at the source and at the target.
     """
 
-    findings: list[Finding]
+    findings: list[CheckFailure]
     twice: list[int]
     places: tuple[int, int]
 
@@ -79,7 +79,7 @@ def check_copy(
     findings = compare_sequences(wanted, found, f"{what}, place")
     why = end.why(target.place)
     if findings and findings[0].name == "BEHIND" and why:
-        findings = [Finding(why, f"{what}, place {target.place + 1}", "nothing counts from there on")]
+        findings = [CheckFailure(why, f"{what}, place {target.place + 1}", "nothing counts from there on")]
     return CopyReport(findings, end.twice, (source.place, target.place))
 
 

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from finality.core.log.packs import single_records
 from finality.core.records import COPY, EVENT, KIND, REJECTED, SOURCE, Coordinate, Record, decode_source
-from finality.verify.findings import Finding, compare_sequences
+from finality.verify.findings import CheckFailure, compare_sequences
 
 __all__ = ["Landed", "check_sent", "taken"]
 
@@ -27,7 +27,7 @@ class Landed(NamedTuple):
 
 def check_sent(
     sent: Mapping[tuple[str, int], Sequence[tuple[Coordinate, bytes]]], inputs: Mapping[int, Iterable[Record]]
-) -> tuple[list[Finding], Counter[str]]:
+) -> tuple[list[CheckFailure], Counter[str]]:
     """Check that each sent event is folded exactly once with its own bytes. Return findings and counts of dropped
     records.
 
@@ -40,7 +40,7 @@ def check_sent(
     for records in inputs.values():
         for landed in taken(records, dropped):
             found.setdefault(landed.source, []).append(landed)
-    findings: list[Finding] = []
+    findings: list[CheckFailure] = []
     for source, landed_here in found.items():
         landed_here.sort(key=lambda row: row.at)
         wanted = [(at, value) for at, value in sent.get(source, ())]

@@ -15,7 +15,7 @@ import msgspec
 from finality.core.log.accept_input import Home
 from finality.core.log.read_entries import CertifiedEntry, LogView
 from finality.core.records import Record
-from finality.verify.findings import Finding, compare_sequences
+from finality.verify.findings import CheckFailure, compare_sequences
 from finality.verify.refold import Refold
 
 __all__ = ["LogReport", "check_log"]
@@ -29,7 +29,7 @@ class LogReport(NamedTuple):
     `ignored` counts unaccepted log records by reason. `writers` counts accepted terms by the boot ID that started them.
     """
 
-    findings: list[Finding]
+    findings: list[CheckFailure]
     attested: list[CertifiedEntry]
     ignored: Counter[str]
     input_ignored: Counter[str]
@@ -56,16 +56,20 @@ class _Refused:
         self._damaged = None
         self._ahead = {first: offset for first, offset in self._ahead.items() if first > tip}
 
-    def findings(self, tip: int, what: str) -> list[Finding]:
+    def findings(self, tip: int, what: str) -> list[CheckFailure]:
         if self._damaged is not None:
             offset, name = self._damaged
-            return [Finding(name, f"{what}, log offset {offset}", f"in the place of index {tip + 1}")]
+            return [CheckFailure(name, f"{what}, log offset {offset}", f"in the place of index {tip + 1}")]
         if tip + 1 in self._ahead:
-            return [Finding("SWAPPED", f"{what}, log offset {self._ahead[tip + 1]}", f"index {tip + 1} came too early")]
+            return [
+                CheckFailure("SWAPPED", f"{what}, log offset {self._ahead[tip + 1]}", f"index {tip + 1} came too early")
+            ]
         if self._ahead:
             first = min(self._ahead)
             return [
-                Finding("LOST", f"{what}, before log offset {self._ahead[first]}", f"index {tip + 1} to {first - 1}")
+                CheckFailure(
+                    "LOST", f"{what}, before log offset {self._ahead[first]}", f"index {tip + 1} to {first - 1}"
+                )
             ]
         return []
 
@@ -94,7 +98,7 @@ def check_log(
     view = LogView(genesis_value, partition, home)
     attested: list[CertifiedEntry] = []
     writers: Counter[str] = Counter()
-    findings: list[Finding] = []
+    findings: list[CheckFailure] = []
     refused = _Refused()
     for record in log_records:
         before = view.tip
@@ -103,7 +107,7 @@ def check_log(
             writers[view.tip.boot] += 1
         refusal = refold.feed_log(record.value, record.headers)
         if (refusal is None) != (view.tip is not before):
-            findings.append(Finding("ACCEPTANCE", f"log offset {record.offset}", f"the refold says {refusal}"))
+            findings.append(CheckFailure("ACCEPTANCE", f"log offset {record.offset}", f"the refold says {refusal}"))
         if refusal is not None:
             refused.take(record, refusal, view.tip.index)
         elif view.tip.index != before.index:
@@ -114,6 +118,6 @@ def check_log(
         findings += differences + refused.findings(view.tip.index, f"partition {partition}")
     verdict = refold.verdict()
     if verdict is not None:
-        findings.append(Finding(f"{verdict.cause}_DIFFERS", f"partition {partition}, index {verdict.index}"))
+        findings.append(CheckFailure(f"{verdict.cause}_DIFFERS", f"partition {partition}, index {verdict.index}"))
     ignored = {name.removeprefix("input."): n for name, n in refold.refused.items() if name.startswith("input.")}
     return LogReport(findings, attested, view.ignored, Counter(ignored), writers, view.tip.chain.hex())

@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from finality.verify.findings import Finding
+from finality.verify.findings import CheckFailure
 
 __all__ = ["check_outcomes", "said_of_jobs"]
 
@@ -28,7 +28,7 @@ def said_of_jobs(entries: Iterable[bytes]) -> dict[str, tuple[str, str]]:
     return said
 
 
-def check_outcomes(wanted: Mapping[str, tuple[str, str]], found: Mapping[str, tuple[str, str]]) -> list[Finding]:
+def check_outcomes(wanted: Mapping[str, tuple[str, str]], found: Mapping[str, tuple[str, str]]) -> list[CheckFailure]:
     """Return a finding for each job whose phase and outcome are not the expected ones."""
     findings = []
     for job in sorted(wanted.keys() | found.keys()):
@@ -37,5 +37,5 @@ def check_outcomes(wanted: Mapping[str, tuple[str, str]], found: Mapping[str, tu
         if want == have:
             continue
         name = "LOST" if have is None else "FOREIGN" if want is None else "FLIPPED"
-        findings.append(Finding(name, job, f"{have} instead of {want}"))
+        findings.append(CheckFailure(name, job, f"{have} instead of {want}"))
     return findings

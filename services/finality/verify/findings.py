@@ -1,4 +1,4 @@
-"""Defines `Finding`, a violation that a check reports, and the sequence comparison on which the other checks
+"""Defines `CheckFailure`, a violation that a check reports, and the sequence comparison on which the other checks
 are built.
 """
 
@@ -8,12 +8,12 @@ from collections import Counter
 from collections.abc import Hashable, Sequence
 from typing import NamedTuple
 
-__all__ = ["Finding", "compare_sequences"]
+__all__ = ["CheckFailure", "compare_sequences"]
 
 _SHOWN = 5  # findings of one kind that are listed
 
 
-class Finding(NamedTuple):
+class CheckFailure(NamedTuple):
     """One problem that a check found. `place` is a readable description of its location."""
 
     name: str
@@ -21,12 +21,14 @@ class Finding(NamedTuple):
     detail: str = ""
 
 
-def compare_sequences(wanted: Sequence[Hashable], found: Sequence[Hashable], what: str) -> list[Finding]:
+def compare_sequences(wanted: Sequence[Hashable], found: Sequence[Hashable], what: str) -> list[CheckFailure]:
     """Return how `found` differs from `wanted`, whose items are distinct and must each occur once, in order."""
     if list(wanted) == list(found):
         return []
     if len(found) < len(wanted) and list(wanted[: len(found)]) == list(found):
-        return [Finding("BEHIND", f"{what} {len(found)}", f"{len(wanted) - len(found)} of {len(wanted)} are missing")]
+        return [
+            CheckFailure("BEHIND", f"{what} {len(found)}", f"{len(wanted) - len(found)} of {len(wanted)} are missing")
+        ]
     have = Counter(found)
     want = Counter(wanted)
     lost = want - have
@@ -36,24 +38,24 @@ def compare_sequences(wanted: Sequence[Hashable], found: Sequence[Hashable], wha
     if len(wanted) == len(found) and lost and not any(item in want for item in more):
         changed = [(place, pair) for place, pair in enumerate(zip(wanted, found, strict=True)) if pair[0] in lost]
         for place, (item, there) in changed[:_SHOWN]:
-            findings.append(Finding("FLIPPED", f"{what} {place}", f"{_short(there)} stands for {_short(item)}"))
+            findings.append(CheckFailure("FLIPPED", f"{what} {place}", f"{_short(there)} stands for {_short(item)}"))
         return findings
-    findings += [Finding("LOST", f"{what} {places[item]}", _short(item)) for item in list(lost)[:_SHOWN]]
+    findings += [CheckFailure("LOST", f"{what} {places[item]}", _short(item)) for item in list(lost)[:_SHOWN]]
     for item in list(more)[:_SHOWN]:
         name = "TWICE" if item in want else "FOREIGN"
-        findings.append(Finding(name, f"{what} {places.get(item, '?')}", _short(item)))
+        findings.append(CheckFailure(name, f"{what} {places.get(item, '?')}", _short(item)))
     return findings or [_first_swap(wanted, found, what)]
 
 
 def _take_torn(
     lost: Counter[Hashable], more: Counter[Hashable], places: dict[Hashable, int], what: str
-) -> list[Finding]:
+) -> list[CheckFailure]:
     """Return findings for truncated items, and remove those items from both counters."""
     findings = []
     for there in list(more):
         whole = next((item for item in lost if _is_beginning(there, item)), None)
         if whole is not None:
-            findings.append(Finding("TORN", f"{what} {places[whole]}", f"only {_short(there)} of {_short(whole)}"))
+            findings.append(CheckFailure("TORN", f"{what} {places[whole]}", f"only {_short(there)} of {_short(whole)}"))
             del lost[whole], more[there]
     return findings[:_SHOWN]
 
@@ -68,9 +70,11 @@ def _is_beginning(part: Hashable, whole: Hashable) -> bool:
     return False
 
 
-def _first_swap(wanted: Sequence[Hashable], found: Sequence[Hashable], what: str) -> Finding:
+def _first_swap(wanted: Sequence[Hashable], found: Sequence[Hashable], what: str) -> CheckFailure:
     place = next(at for at, (one, other) in enumerate(zip(wanted, found, strict=True)) if one != other)
-    return Finding("SWAPPED", f"{what} {place}", f"{_short(found[place])} stands where {_short(wanted[place])} belongs")
+    return CheckFailure(
+        "SWAPPED", f"{what} {place}", f"{_short(found[place])} stands where {_short(wanted[place])} belongs"
+    )
 
 
 def _short(item: Hashable) -> str:

@@ -23,12 +23,12 @@ from finality.verify.refold.hashing import digest_of, stream_of
 from finality.verify.refold.validate_certified_log import HEAD_WINDOW, LogWalk, walk_from_head
 from finality.verify.refold.validate_records import Input, Log, LogRow, Rule, rules_of
 
-__all__ = ["Run", "Stored", "verify_history"]
+__all__ = ["LogRange", "Stored", "verify_history"]
 
 _WAITS = 5
 
 
-class Run(NamedTuple):
+class LogRange(NamedTuple):
     """A contiguous range of a stored log partition, starting at the offset `first`.
 
     `read` yields its records from an offset on. `end` is the offset at which a known gap follows, or None for the last
@@ -52,8 +52,8 @@ class Stored(NamedTuple):
     which earlier voter sets are taken.
     """
 
-    log: Sequence[Run]
-    input: Sequence[Run]
+    log: Sequence[LogRange]
+    input: Sequence[LogRange]
     snapshots: Iterable[Snapshot | Unreadable] = ()
     commands: Sequence[bytes] = ()
 
@@ -68,7 +68,7 @@ def verify_history(genesis: bytes, partition: int, home: Home, stored: Stored) -
 class _Recomputation:
     """Runs the independent fold implementation over one contiguous range of the input."""
 
-    def __init__(self, refold: Refold, run: Run, offset: int) -> None:
+    def __init__(self, refold: Refold, run: LogRange, offset: int) -> None:
         self.refold = refold
         self.run = run
         self._records = self._read(offset)
@@ -124,12 +124,12 @@ class _Verification:
                 self._read_log(walk, records, own, is_last=run.end is None)
         return self._document()
 
-    def _read_snapshots(self) -> dict[tuple[int, int], tuple[Snapshot, Run]]:
+    def _read_snapshots(self) -> dict[tuple[int, int], tuple[Snapshot, LogRange]]:
         """Register each snapshot for checking.
 
         Return the oldest usable snapshot for each pair of a contiguous log range and a contiguous input range.
         """
-        starts: dict[tuple[int, int], tuple[Snapshot, Run]] = {}
+        starts: dict[tuple[int, int], tuple[Snapshot, LogRange]] = {}
         for snapshot in self._stored.snapshots:
             if not self._claims.add(snapshot) or isinstance(snapshot, Unreadable):
                 continue
@@ -143,7 +143,7 @@ class _Verification:
                         starts[at_log, at_input] = (snapshot, run)
         return starts
 
-    def _open(self, run: Run) -> tuple[LogWalk | None, Iterator[Record]]:
+    def _open(self, run: LogRange) -> tuple[LogWalk | None, Iterator[Record]]:
         records = iter(run.read(run.first))
         genesis = json.loads(self._genesis)
         if not run.first:
@@ -159,7 +159,7 @@ class _Verification:
         return walk, chain(window[skipped:], records)
 
     def _read_log(
-        self, walk: LogWalk, records: Iterable[Record], starts: list[tuple[Snapshot, Run]], *, is_last: bool
+        self, walk: LogWalk, records: Iterable[Record], starts: list[tuple[Snapshot, LogRange]], *, is_last: bool
     ) -> None:
         current: _Recomputation | None = None
         first_input = next(iter(self._stored.input), None)
@@ -188,7 +188,7 @@ class _Verification:
         refold.follow(walk)
         return refold
 
-    def _resume(self, walk: LogWalk, snapshot: Snapshot, run: Run) -> _Recomputation | None:
+    def _resume(self, walk: LogWalk, snapshot: Snapshot, run: LogRange) -> _Recomputation | None:
         marker = snapshot.marker
         refold = self._refold(walk)
         if not self._claims.is_certified(marker):

@@ -24,7 +24,7 @@ from finality.core.batch_size import Portion
 from finality.core.interfaces import Clock, RecordReader
 from finality.core.log.accept_blocks import LogTip
 from finality.core.log.read_entries import LogView
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.progress import Work
 from finality.core.records import Record
 from finality.core.results.job_table import (
@@ -124,11 +124,11 @@ class ReadModelWriter:
         self._offer()
         return read
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the service's metrics."""
         return [
-            Figure("finality_table_rows_total", self.counts["rows"]),
-            Figure("finality_table_lag_records", self.behind()),
+            MetricSample("finality_table_rows_total", self.counts["rows"]),
+            MetricSample("finality_table_lag_records", self.behind()),
         ]
 
     def work(self, store_trouble: str) -> list[Work]:

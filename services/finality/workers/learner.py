@@ -18,7 +18,7 @@ from finality.core.jobs.state import State
 from finality.core.log.accept_input import Home, InputTip, accept_input
 from finality.core.log.genesis import decode_genesis
 from finality.core.log.read_entries import LogStart, LogView
-from finality.core.metrics import Figure, by_label
+from finality.core.metrics import MetricSample, by_label
 from finality.core.plurals import counted
 from finality.core.quorum.compare_learner_entries import Comparison
 from finality.core.quorum.state_topic import CommitRecord
@@ -110,7 +110,7 @@ class Learner:
             self._tell()
         return read
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the service's metrics."""
         return by_label("finality_compared_entries_total", self._counts())
 

@@ -33,7 +33,7 @@ from finality.core.heartbeat_probe import PROBE_PREFIX
 from finality.core.interfaces import Clock, RecordReader, Sink, StepHook, unread_of
 from finality.core.jobs.outcome import OUTCOMES
 from finality.core.log.read_entries import CertifiedEntry, LogView, PackedEntries
-from finality.core.metrics import Figure, Spread, by_label
+from finality.core.metrics import MetricSample, Spread, by_label
 from finality.core.names import PLAIN_TOPICS
 from finality.core.progress import Work
 from finality.core.records import Record
@@ -162,21 +162,21 @@ class Projector:
             for partition, targets in self._targets.items()
         }
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the service's metrics."""
         return [
             *by_label("finality_outcomes_total", self.outcomes),
             *by_label("finality_dead_letter_codes_total", self.codes),
-            Figure("finality_dead_letters_total", sum(dict(self.codes).values())),
-            Figure("finality_amendments_total", self.counts["amendments"]),
-            Figure("finality_publish_seconds", self._times),
+            MetricSample("finality_dead_letters_total", sum(dict(self.codes).values())),
+            MetricSample("finality_amendments_total", self.counts["amendments"]),
+            MetricSample("finality_publish_seconds", self._times),
             *[
-                Figure("finality_published_entries", mark, (topic, str(partition)))
+                MetricSample("finality_published_entries", mark, (topic, str(partition)))
                 for partition, marks in self.marks.items()
                 for topic, mark in marks.items()
             ],
             *[
-                Figure("finality_publish_lag_records", lag, (str(partition),))
+                MetricSample("finality_publish_lag_records", lag, (str(partition),))
                 for partition in self._views
                 if (lag := unread_of(self._log, partition)) is not None
             ],

@@ -7,7 +7,7 @@ import java.util.Arrays;
  */
 final class Evidence {
     private static final ThreadLocal<ByteBuffer> BUFFER = ThreadLocal.withInitial(() -> ByteBuffer.allocate(65_536));
-    private static final int MOST_STARTS = 256;
+    private static final int MAX_STARTS = 256;
     private static final Phase[] PHASES = Phase.values();
 
     private int rank = -2;
@@ -40,7 +40,7 @@ final class Evidence {
             starts = Arrays.copyOf(starts, starts.length + 1);
             starts[starts.length - 1] = event.start;
             Arrays.sort(starts);
-            if (starts.length > MOST_STARTS) {
+            if (starts.length > MAX_STARTS) {
                 starts = Arrays.copyOfRange(starts, 1, starts.length);
             }
         }

@@ -23,7 +23,7 @@ import org.apache.kafka.streams.processor.api.ProcessorSupplier;
  * Arguments: brokers, application, state folder.
  */
 public final class Rounds {
-    private static final long PATIENCE_S = 120;
+    private static final long TIMEOUT_S = 120;
     private static final OperatingSystemMXBean SYSTEM =
         (OperatingSystemMXBean) ManagementFactory.getOperatingSystemMXBean();
     private static final AtomicLong LEFT = new AtomicLong();
@@ -80,7 +80,7 @@ public final class Rounds {
             }
         });
         streams.start();
-        if (!done.await(PATIENCE_S, TimeUnit.SECONDS)) {
+        if (!done.await(TIMEOUT_S, TimeUnit.SECONDS)) {
             throw new IllegalStateException(LEFT + " events did not come");
         }
         streams.close(); // commits what was processed

@@ -20,7 +20,7 @@ def sites(engine: Engine) -> Iterator[Project]:
         yield project
 
 
-def test_services_restarted_one_after_the_other(sites: Project, tmp_path: Path) -> None:
+def test_stopping_and_killing_each_service_loses_and_duplicates_nothing(sites: Project, tmp_path: Path) -> None:
     load = Load(sites, tmp_path, 2 * len(SERVICES))
     ended = {}
     for words in ("stop", "kill --signal KILL"):

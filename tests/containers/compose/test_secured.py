@@ -43,11 +43,11 @@ def test_a_job_gets_its_outcome_at_both_sites(sites: Project, tmp_path: Path) ->
     sites.await_outcomes({JOB: ("SUCCEEDED", "SATISFIED")})
 
 
-def test_the_login_for_commands_sees_the_voters_as_a_takeover_needs(sites: Project) -> None:
+def test_cli_credentials_suffice_for_a_switchover_dry_run(sites: Project) -> None:
     sites.do("site", "switchover", "--to", "dr", "--dry-run")
 
 
-def test_no_secret_is_to_be_seen(sites: Project) -> None:
+def test_logs_and_container_metadata_contain_no_secret(sites: Project) -> None:
     users = [line.split() for path in SECRETS.glob("*.users") for line in path.read_text().splitlines()]
     keys = [path.read_text().splitlines()[1] for path in SECRETS.glob("*.key")]
     hidden = {*keys, *(password for _, password in users)}
@@ -67,7 +67,7 @@ def test_a_secret_is_in_one_container_only(sites: Project) -> None:
     assert set(seen.values()) == {1}
 
 
-def test_no_user_may_do_the_work_of_another(sites: Project, tmp_path: Path) -> None:
+def test_no_user_has_the_permissions_of_another(sites: Project, tmp_path: Path) -> None:
     for site in ("primary", "dr"):
         (tmp_path / f"{site}.acl").write_text(sites.compose(f"exec -T valkey-{site} cat /users/users.acl"))
     program = ROOT / "tests" / "support" / "engine" / "try_rights.py"

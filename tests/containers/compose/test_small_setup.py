@@ -17,7 +17,7 @@ def test_one_container_serves_a_site_and_keeps_its_index(engine):
     up, token_add, down = re.findall(rf"^ *({COMPOSE} .+)$", page, re.M)[:3]
     try:
         engine.sh(f"PARTITIONS=2 {up}")
-        until(lambda: "token add" in engine.sh(f"{COMPOSE} logs finality"), "the hint to add a token", patience_s=300)
+        until(lambda: "token add" in engine.sh(f"{COMPOSE} logs finality"), "the hint to add a token", timeout_s=300)
         token = re.search(r"finality_\w+", engine.sh(f"{token_add} </dev/null"))[0]
         inside = " ".join(engine.inside)  # The published port is in the network namespace of the engine.
         curl = f"{inside} curl -fsS -H 'Authorization: Bearer {token}' -H 'Content-Type: application/json'"

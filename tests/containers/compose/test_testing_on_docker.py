@@ -20,7 +20,7 @@ with running_finality(where="containers") as site:
 """
 
 
-def test_its_servers_are_containers_and_gone_at_the_end(engine: Engine, tmp_path: Path) -> None:
+def test_servers_run_in_containers_that_are_removed_afterwards(engine: Engine, tmp_path: Path) -> None:
     program = tmp_path / "nightly.py"
     program.write_text(PROGRAM)
     no_reaper = {"TESTCONTAINERS_RYUK_DISABLED": "true"}  # an image of its own, which only a registry has

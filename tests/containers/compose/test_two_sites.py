@@ -23,7 +23,7 @@ def sites(engine: Engine) -> Iterator[Project]:
         yield project
 
 
-def test_every_outcome_is_the_known_truth_at_both_sites(sites: Project, tmp_path: Path) -> None:
+def test_both_sites_give_the_known_outcomes(sites: Project, tmp_path: Path) -> None:
     """The demo and the tests of `serve` run the whole Borg sample. A part of it shows that the containers work."""
     rows = borg_rows(6_000)
     (tmp_path / "borg.csv").write_bytes(b"\n".join(rows) + b"\n")
@@ -39,7 +39,7 @@ def test_every_outcome_is_the_known_truth_at_both_sites(sites: Project, tmp_path
 
 
 def test_dashboard_and_alerts_start_once_there_is_a_token(sites: Project) -> None:
-    made = sites.ask("api", "token", "add", "--name", "test", "--role", "reader", "--tenant", "acme", "--json")
+    made = sites.finality("api", "token", "add", "--name", "test", "--role", "reader", "--tenant", "acme", "--json")
     assert made.code == 0, made
     sites.compose("--profile api up --detach --wait")
     curl = ["curl", "--silent", "--header", f"Authorization: Bearer {made.document['token']}"]
@@ -49,10 +49,10 @@ def test_dashboard_and_alerts_start_once_there_is_a_token(sites: Project) -> Non
         answer = subprocess.run(asked, capture_output=True, check=True, timeout=60).stdout
         return [row["key"] for row in json.loads(answer).get("jobs", [])]
 
-    until(lambda: "acme/canonical/nightly/training/ranking-0309" in jobs(), "the job", patience_s=300)
+    until(lambda: "acme/canonical/nightly/training/ranking-0309" in jobs(), "the job", timeout_s=300)
 
 
-def test_the_image_is_small_and_without_rights(engine: Engine) -> None:
+def test_image_is_small_and_runs_as_non_root(engine: Engine) -> None:
     image = json.loads(engine.sh('docker image inspect "$FINALITY_IMAGE"'))[0]
     assert image["Size"] < 300_000_000
     assert image["Config"]["User"] == "10001:10001"

@@ -70,7 +70,7 @@ class _Mixed(Workload):
                 yield Coordinate(offset, ordinal), part
 
 
-def test_bad_records_of_every_source_become_dead_letters_and_harm_no_neighbour(case: Callable[..., Case]) -> None:
+def test_bad_records_become_dead_letters_and_others_are_processed(case: Callable[..., Case]) -> None:
     here = case(log_time="events", sources=sorted(RECORD_TEMPLATES))
     producer = Producer(
         {"bootstrap.servers": here.kafka.servers, "compression.type": "zstd", "message.max.bytes": 10_000_000}

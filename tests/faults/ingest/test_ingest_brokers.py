@@ -18,7 +18,7 @@ import pytest
 from finality.core.records import Coordinate
 from finality.kafka.client.read_to_end import describe
 from finality.lab.stack import Stack
-from finality.verify import Finding, check_sent
+from finality.verify import CheckFailure, check_sent
 from support.cases.case_fixtures import case_with_broker_restart
 from support.cases.fault_case import Case
 from support.cases.running import Running
@@ -38,7 +38,7 @@ def whole(stack3: Stack, tmp_path: Path) -> Iterator[Case]:
 
 def _acknowledged(producer: Running) -> list[dict[str, Any]]:
     """What the tool said of each value that was acknowledged: value, partition, offset."""
-    lines = producer.said.splitlines()
+    lines = producer.output.splitlines()
     return [json.loads(line) for line in lines if '"producer_send_success"' in line and line.endswith("}")]
 
 
@@ -78,7 +78,7 @@ def test_every_value_that_was_acknowledged_is_in_the_input_once(
         more = min(len(_acknowledged(producer)) + values // (deaths + 2) // 2, values * 9 // 10)  # it may be far ahead
         until(lambda: has_acknowledged(more), lambda: f"values without {broker.name}; {producer}", supervise)  # noqa: B023
         broker.start(deadline_s=120)
-    until(lambda: producer.code is not None, lambda: f"the end of {producer}", supervise, patience_s=600)
+    until(lambda: producer.code is not None, lambda: f"the end of {producer}", supervise, timeout_s=600)
     rows = _acknowledged(producer)
     assert len(rows) > values // 2
     topic_id, partitions = describe(here.kafka, topic)
@@ -90,7 +90,7 @@ def test_every_value_that_was_acknowledged_is_in_the_input_once(
     }
     total = sum(map(len, sent.values()))
 
-    def judged() -> tuple[list[Finding], Counter[str]]:
+    def judged() -> tuple[list[CheckFailure], Counter[str]]:
         return check_sent(sent, {partition: here.records("input", partition) for partition in range(2)})
 
     until(lambda: judged()[0] == [], lambda: f"{judged()[0][:3]}; {members[0]}", supervise)

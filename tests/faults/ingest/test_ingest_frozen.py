@@ -25,7 +25,7 @@ def _writes_on(here: Case, load: Load, limit: int, member: Running) -> None:
     )
 
 
-def test_frozen_and_killed_members_lose_and_repeat_nothing_that_counts(case: Callable[..., Case]) -> None:
+def test_frozen_and_killed_members_lose_and_double_count_no_event(case: Callable[..., Case]) -> None:
     work = Workload(borg_rows(1_000))
     here = case(log_time="events")
     load = here.raw_load(work, each=1)

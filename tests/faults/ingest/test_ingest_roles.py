@@ -12,7 +12,7 @@ from support.cases.workload import Workload, borg_rows
 from support.waiting import until
 
 
-def test_ingest_ends_where_another_site_becomes_active(case: Callable[..., Case]) -> None:
+def test_ingest_exits_when_another_site_becomes_active(case: Callable[..., Case]) -> None:
     work = Workload(borg_rows(40))
     here = case(log_time="events")
     load = here.raw_load(work)
@@ -28,10 +28,10 @@ def test_ingest_ends_where_another_site_becomes_active(case: Callable[..., Case]
         here.site.names,
         lambda epoch, number: CommandRecord(epoch=epoch + 1, number=0, op="epoch", site="dr", generation=1),
     )
-    ingest.ends(5)
-    assert "site primary (topic generation 1) is not active, dr is" in ingest.said
+    ingest.assert_exits(5)
+    assert "site primary (topic generation 1) is not active, dr is" in ingest.output
     written = end_offsets(here.kafka, topic)
     load.finish()
     here.flush()
-    here.launch("ingest").ends(5)
+    here.launch("ingest").assert_exits(5)
     assert end_offsets(here.kafka, topic) == written

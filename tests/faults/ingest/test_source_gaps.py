@@ -19,7 +19,7 @@ from support.cases.workload import SOURCE, Workload, borg_rows
 from support.waiting import until
 
 
-def test_records_behind_a_lost_one_count_when_all_come_again(case: Callable[..., Case]) -> None:
+def test_records_after_a_gap_are_processed_once_all_are_resent(case: Callable[..., Case]) -> None:
     """The input itself shows the hole: rows 40 to 59 never arrived, later ones did, then a new session repeats all."""
     work = Workload(borg_rows(60))
     here = case(log_time="events")
@@ -31,7 +31,7 @@ def test_records_behind_a_lost_one_count_when_all_come_again(case: Callable[...,
     assert dropped == {"repeat": 10, "gap": 40}
 
 
-def test_a_batch_that_the_broker_refuses_ends_ingest_before_its_offsets_are_stored(case: Callable[..., Case]) -> None:
+def test_rejected_batch_stops_ingest_before_offsets_are_committed(case: Callable[..., Case]) -> None:
     work = Workload(borg_rows(300))
     here = case(log_time="events")
     load = here.raw_load(work, each=1)
@@ -42,8 +42,8 @@ def test_a_batch_that_the_broker_refuses_ends_ingest_before_its_offsets_are_stor
         lambda: load.step(limit=200),
     )
     here.set_input("max.message.bytes", 100)
-    ingest.ends(3, meanwhile=load.step)
-    assert "the broker rejected a record" in ingest.said
+    ingest.assert_exits(3, meanwhile=load.step)
+    assert "the broker rejected a record" in ingest.output
     here.set_input("max.message.bytes", 1_179_660)
     load.finish()
     here.launch("ingest")
@@ -52,7 +52,7 @@ def test_a_batch_that_the_broker_refuses_ends_ingest_before_its_offsets_are_stor
     print(f"dropped on the way: {dict(here.judge(work).dropped)}")
 
 
-def test_records_that_retention_took_unread_are_named_and_ingest_goes_on(case: Callable[..., Case]) -> None:
+def test_retention_gap_is_recorded_in_the_log_and_ingest_resumes(case: Callable[..., Case]) -> None:
     rows = borg_rows(60)
     everything = Workload(rows)
     part = [partition_of(event.job.encode(), 2) for event in everything.events]
@@ -77,11 +77,11 @@ def test_records_that_retention_took_unread_are_named_and_ingest_goes_on(case: C
     stands = progress_of(here.kafka, group, topic, 0).committed
     here.expire(f"raw.{SOURCE}", 0, stands)
     delete_before(here.kafka, topic, 0, stands + len(lost))
-    here.launch("ingest").ends(4)
+    here.launch("ingest").assert_exits(4)
     for answer in (f"offsets {stands} to {stands + 19} are recorded as lost", "nothing is missing"):
         command = here.finality("sources", "close-gap", SOURCE, "0")
-        command.ends(0)
-        assert answer in command.said
+        command.assert_exits(0)
+        assert answer in command.output
     here.launch("ingest")
     here.launch("reconciler")
     here.await_outcomes(kept)

@@ -42,7 +42,7 @@ def test_every_event_of_a_recreated_source_topic_is_processed(case) -> None:
             here.watch.read()
             return [job for job in jobs if job not in here.watch.latest_outcomes]
 
-        until(lambda: not missing(), lambda: f"{missing()}; {ingest}", patience_s=45)
+        until(lambda: not missing(), lambda: f"{missing()}; {ingest}", timeout_s=45)
         until(lambda: progress_of(here.kafka, group, topic, 0).committed == len(jobs), "the committed offset")
 
     arrive(send(here, topic, "first", 10))
@@ -53,7 +53,7 @@ def test_every_event_of_a_recreated_source_topic_is_processed(case) -> None:
     jobs = send(here, topic, "longer", 15)
     ingest.signal(signal.SIGCONT)
     arrive(jobs)
-    assert "was deleted and created again" in ingest.said
+    assert "was deleted and created again" in ingest.output
 
     old_id = progress_of(here.kafka, group, topic, 0).topic_id
     ingest.stop()

@@ -17,7 +17,7 @@ _AFTER_IMPORT = {"after": [{"series": "orders-import", "within": "6h"}]}
 _AFTER_LEDGER = {"after": [{"series": "ledger-close", "within": "6h"}]}
 _OWNERS = {"data": "ingest", "finance": "accounting", "ops": "platform"}
 _ZONE = "Europe/Zurich"
-_PATIENCE_S = 240
+_TIMEOUT_S = 240
 
 
 def play(site):
@@ -172,4 +172,4 @@ def _await(site, *kinds):
     def lacking():
         return [kind for kind in kinds if not all(any(map(KINDS[kind].match, sent)) for sent in titles(site))]
 
-    until(lambda: not lacking(), lambda: f"{lacking()} among {titles(site)}", patience_s=_PATIENCE_S)
+    until(lambda: not lacking(), lambda: f"{lacking()} among {titles(site)}", timeout_s=_TIMEOUT_S)

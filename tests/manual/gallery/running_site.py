@@ -104,7 +104,7 @@ class Site:
     def stop(self):
         if self._served is not None and self._served.process.code is None:
             self._served.process.signal(signal.SIGTERM)
-            self._served.process.ends(0)
+            self._served.process.assert_exits(0)
 
     def command(self, *words):
         done = finality(*words, folder=self.folder, FINALITY_URL=self._served.url, FINALITY_ACTOR="operator")

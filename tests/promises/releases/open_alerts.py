@@ -24,7 +24,7 @@ def before_upgrade(site):
     site.apply("acme", "below-threshold", alerts={"failureThreshold": 3})
     slot = datetime.fromtimestamp(site.next_slot(1) // SECOND + 60, UTC)
     site.apply("acme", "slot", expect={"cron": f"{slot.minute} {slot.hour} * * *", "grace": "10s"})
-    site.ask("acme", "silences", {"tenant": "acme", "series": "silenced", "reason": "Maintenance.", "minutes": 600})
+    site.request("acme", "silences", {"tenant": "acme", "series": "silenced", "reason": "Maintenance.", "minutes": 600})
 
     for name in ("open", "silenced", "upstream", "cancelled-next", "recovered", "closed", "merged-a"):
         _run(site, name, "FAILED")
@@ -35,7 +35,7 @@ def before_upgrade(site):
     _run(site, "recovered")
     site.finish("cancelled-next", "second", "CANCELLED")
     site.command("jobs", "excuse", excused, "--reason", "planned work")
-    site.ask("acme", "operations/alerts/close", {"alert": _alert_of(site, "closed")})
+    site.request("acme", "operations/alerts/close", {"alert": _alert_of(site, "closed")})
     site.site.wait(_WATCH_S)
     site.lost_response_receivers.add("acme")
     doubtful = _run(site, "doubtful", "FAILED")
@@ -65,8 +65,8 @@ def after_second_upgrade(site):
     _check_restart(site, _FIRING - {"open"} | {"rolled-back"})
     _replace_failing_series(site, recovering="rolled-back", failing="upgraded-again")
     before = _openings(site)
-    (silence,) = site.ask("acme", "silences")
-    site.ask("acme", "operations/alerts/unsilence", {"silence": silence["id"]})
+    (silence,) = site.request("acme", "silences")
+    site.request("acme", "operations/alerts/unsilence", {"silence": silence["id"]})
     site.site.wait(90)
     assert _series_of_new_openings(site, before) == ["silenced"]
 
@@ -77,10 +77,10 @@ def _check_restart(site, firing):
     site.site.wait(_WATCH_S)
     assert _series_of_new_openings(site, before) == []
     assert _firing(site) == firing, site.sent("acme")
-    listed = {job["key"]: job["outcome"] for job in site.ask("acme", "jobs?limit=1000")["jobs"]}
+    listed = {job["key"]: job["outcome"] for job in site.request("acme", "jobs?limit=1000")["jobs"]}
     assert {key: listed.get(key) for key in site.memo["runs"]} == site.memo["runs"]
 
-    report = site.ask("acme", f"report?since={site.memo['since']}")
+    report = site.request("acme", f"report?since={site.memo['since']}")
     met = sum(row["met"] for row in report["contracts"])
     missed = sum(row["missed"] for row in report["contracts"])
     outcomes = list(site.memo["runs"].values())
@@ -88,7 +88,7 @@ def _check_restart(site, firing):
     assert met == outcomes.count("SATISFIED"), report
     assert missed == outcomes.count("VIOLATED") + 1, report
 
-    statuses = {row["name"]: row["status"] for row in site.ask("acme", "series")["series"]}
+    statuses = {row["name"]: row["status"] for row in site.request("acme", "series")["series"]}
     for name in statuses.keys() & {"open", "upgraded", "rolled-back"}:
         assert statuses[name] == ("failing" if name in firing else "ok"), statuses
     with closing(sqlite3.connect(site.site.folder / "primary.sqlite")) as tables:
@@ -120,7 +120,7 @@ def _first_run(site, series):
 
 
 def _receipt(site, job):
-    (receipt,) = site.ask("acme", f"jobs/{job}/notifications")["notifications"]
+    (receipt,) = site.request("acme", f"jobs/{job}/notifications")["notifications"]
     return receipt
 
 

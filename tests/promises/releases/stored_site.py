@@ -59,7 +59,7 @@ class StoredSite(Teams):
         event = {"job": f"acme/canonical/prod/{series}/{ident}", "series": series, "phase": phase, "at": self.now}
         event |= fields
         times = {name: str(event[name]) for name in ("at", "start", "end", "slot") if name in event}
-        self.ask("acme", "events/canonical", event | times)
+        self.request("acme", "events/canonical", event | times)
         return event["job"]
 
     def finish(self, series, ident, phase="SUCCEEDED", **fields):

@@ -197,7 +197,7 @@ def _overview_s(site, series, number):
     site.site.wait(_ENTRY_S)
     started_at = time.process_time()
     for path in _OVERVIEW:
-        site.ask("acme", path)
+        site.request("acme", path)
     return time.process_time() - started_at
 
 

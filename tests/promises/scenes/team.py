@@ -40,7 +40,7 @@ class SceneTeam(Teams):
         job = f"acme/canonical/prod/run/{ident}"
         fields = {"at": fields.get("end") or fields["start"]} | fields
         times = {name: iso(fields[name]) for name in ("at", "start", "end", "slot") if name in fields}
-        self.ask("acme", "events/canonical", {"job": job, "series": SERIES, "phase": phase} | fields | times)
+        self.request("acme", "events/canonical", {"job": job, "series": SERIES, "phase": phase} | fields | times)
         return job
 
     def finish(self, ident, phase, wait_s=40, **fields):

@@ -11,7 +11,7 @@ from promises.virtual.substitution import load_product
 
 
 def amendments(teams, job):
-    return [row["entry"] for row in teams.ask("acme", f"jobs/{job}/history") if row["kind"] == "amendment"]
+    return [row["entry"] for row in teams.request("acme", f"jobs/{job}/history") if row["kind"] == "amendment"]
 
 
 def check_senders(teams):
@@ -37,19 +37,21 @@ def check_senders(teams):
 
 def check_audit_trail(teams, job):
     running = teams.run("acme", "other", "open", "RUNNING", end="")
-    teams.ask("acme", "operations/jobs/quarantine", {"key": running, "wait": 0})
+    teams.request("acme", "operations/jobs/quarantine", {"key": running, "wait": 0})
     teams.command("jobs", "release", running, "--wait", "0")
     teams.site.request("POST", f"/api/v1/jobs/{job}/rerun", teams.tokens["acme"], b'{"action": "ticket"}')
     teams.site.wait(60)
-    teams.ask("acme", f"job-alerts/{teams.ask('acme', 'job-alerts')[0]['id']}/acknowledgement", {"comment": "x"}, "PUT")
+    teams.request(
+        "acme", f"job-alerts/{teams.request('acme', 'job-alerts')[0]['id']}/acknowledgement", {"comment": "x"}, "PUT"
+    )
     teams.apply("acme", "probed", runbook="https://wiki.example.com/?token=hunter2")
-    rows = teams.ask("acme", "operations/audit", {"limit": 5})["changes"]
+    rows = teams.request("acme", "operations/audit", {"limit": 5})["changes"]
     assert {(row["kind"], row["action"], row["by"] == "acme", row["verified"]) for row in rows} == {
         *((kind, "created", True, True) for kind in ("quarantine", "rerun", "acknowledgement", "contract")),
         ("quarantine", "removed", False, False),
     }, rows
     assert "hunter2" not in json.dumps(rows)
-    assert [row["kind"] for row in teams.ask("beta", "operations/audit", {"limit": 50})["changes"]] == ["token"]
+    assert [row["kind"] for row in teams.request("beta", "operations/audit", {"limit": 50})["changes"]] == ["token"]
 
 
 def check_redaction(teams):
@@ -70,25 +72,25 @@ def check_redaction(teams):
         }
         assert {status for status, _ in found.values()} == {200}, {path: one[0] for path, one in found.items()}
         searches = [
-            path for path in ("jobs?text=private", "jobs?label=to%3DPRIVATE") if teams.ask("acme", path)["jobs"]
+            path for path in ("jobs?text=private", "jobs?label=to%3DPRIVATE") if teams.request("acme", path)["jobs"]
         ]
         return [path for path, (_, body) in found.items() if b"PRIVATE" in body] + searches
 
     before = leaks()
-    proof = teams.ask("acme", f"jobs/{job}/contract-state")["proof"]
+    proof = teams.request("acme", f"jobs/{job}/contract-state")["proof"]
     assert len(before) >= 10, before
-    teams.ask("acme", "operations/jobs/redact", {"key": job, "reason": "a customer's name"})
+    teams.request("acme", "operations/jobs/redact", {"key": job, "reason": "a customer's name"})
     assert leaks() == [], leaks()
-    assert teams.ask("acme", f"jobs/{job}/contract-state")["proof"] == proof | {"entry": ""}
+    assert teams.request("acme", f"jobs/{job}/contract-state")["proof"] == proof | {"entry": ""}
     teams.posts.clear()
     teams.site.wait(400)
     later = json.dumps(teams.sent("acme"))
     assert job in later, later
     assert "PRIVATE" not in later, later
-    (change,) = teams.ask("acme", "operations/audit", {"name": job})["changes"]
+    (change,) = teams.request("acme", "operations/audit", {"name": job})["changes"]
     assert change["kind"] == "redaction"
     assert change["by"] == "acme"
-    teams.ask("acme", "operations/jobs/unredact", {"key": job})
+    teams.request("acme", "operations/jobs/unredact", {"key": job})
     assert leaks() == before
 
 

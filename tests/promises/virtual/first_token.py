@@ -8,7 +8,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 from finality.features.scripts.command import flush
-from finality.features.scripts.reported_run import Run
+from finality.features.scripts.reported_run import ReportedRun
 from promises.configuration import Setup
 from promises.managed_series import Teams
 from promises.virtual import installation
@@ -44,7 +44,7 @@ class TokenlessTeam(Teams):
     def wrapped_job(self):
         """Run the job `backup`, and return the wrapper's warnings."""
         warnings = []
-        run = Run("backup", warnings.append, "acme")
+        run = ReportedRun("backup", warnings.append, "acme")
         run.begin()
         self.site.wait(2)
         run.end("SUCCEEDED", "", "", {})
@@ -60,7 +60,7 @@ class TokenlessTeam(Teams):
         return json.dumps(self.sent("acme"))
 
     def series(self):
-        return self.ask("acme", "series?text=backup")["series"][0]
+        return self.request("acme", "series?text=backup")["series"][0]
 
 
 def token_command_lists_anonymous_series(team):
@@ -76,12 +76,12 @@ def token_command_lists_anonymous_series(team):
     assert listed == [("acme", "backup"), ("beta", "load"), ("default", "cleanup")], listed
     team.tokens["acme"] = made["token"]
     team.site.wait(30)
-    assert team.ask("acme", "summary")["report_rejected"] == ""
+    assert team.request("acme", "summary")["report_rejected"] == ""
 
 
 def unauthenticated_reports_cause_only_the_hint(team):
     def seen():
-        return [team.ask("acme", path) for path in ("jobs", "job-alerts")]
+        return [team.request("acme", path) for path in ("jobs", "job-alerts")]
 
     def notes():
         return [row for row in team.primary.kafka.records("notes", 0) if row.key.startswith(b"rejected-report/")]
@@ -92,7 +92,7 @@ def unauthenticated_reports_cause_only_the_hint(team):
         assert team.site.request("POST", f"/api/v1/ping/STRANGE-{number}/fail", "", b"STRANGE")[0] == 401
         team.site.wait(1)
     team.site.wait(180)
-    assert team.ask("acme", "summary")["report_rejected"]
+    assert team.request("acme", "summary")["report_rejected"]
     assert (seen(), team.sent("acme"), team.sent("beta")) == (before, [], [])
     assert len(notes()) == 2, notes()
     assert b"STRANGE" not in b"".join(row.key + (row.value or b"") for row in team.primary.kafka.records("notes", 0))

@@ -22,7 +22,7 @@ from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters,
 from finality.core.records import GENESIS, KIND
 from finality.features.scripts import command as script_command
 from finality.features.scripts.child import Exit
-from finality.features.scripts.reported_run import Run as ScriptRun
+from finality.features.scripts.reported_run import ReportedRun
 from finality.lab.simulation.scheduler import SECOND, World
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import load_context
@@ -208,7 +208,7 @@ class VirtualInstallation:
         variables = {**attempt.variables, "FINALITY_URL": _URL, "FINALITY_TOKEN": token, "FINALITY_SPOOL": str(spool)}
         yield attempt.start
         with patch.dict(os.environ, variables), patch.object(self, "hostname", run.host):
-            script = ScriptRun(run.series.name, lambda warning: None)
+            script = ReportedRun(run.series.name, lambda warning: None)
             script.begin()
         if attempt.ending == "hung":
             return

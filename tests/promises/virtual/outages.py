@@ -62,7 +62,7 @@ def play(name):
         site.wait(AFTER_S)
         rows = [row for topic in ("outcomes", "deltas") for one in primary.kafka.topics[topic] for row in one.records]
         seen["published"] = [row.key.decode() for row in rows if row.key]
-        seen["indexed"] = primary._shared.index().figures()[0].value
+        seen["indexed"] = primary._shared.index().metrics()[0].value
     return name, seen
 
 

@@ -71,7 +71,7 @@ def play(teams):
     teams.site.use_standby()
     teams.site.wait(30)
     assert verify(teams, forked)[0] == 4
-    served = teams.ask("acme", f"report?contract=load&since={first['since']}&until={first['until']}")
+    served = teams.request("acme", f"report?contract=load&since={first['since']}&until={first['until']}")
     for report in (first, amended, teams.command(*MONTH), served):
         (row,) = report["contracts"]
         assert row["first_outcomes"] == {"SATISFIED": 1, "VIOLATED": 3}
@@ -95,7 +95,7 @@ def check_today(teams):
     assert rows["sync"]["runs"]["not_judged"] > 1, json.dumps(today)
     assert verify(teams, today)[0] == 0
     assert len(today["without_contract"]) == 1
-    assert teams.ask("acme", "report")["without_contract"] == []
+    assert teams.request("acme", "report")["without_contract"] == []
     teams.run("acme", "load", "tomorrow")
     for name, code in {"load": 0, "sync": 1, "laod": 1}.items():
         assert teams.site.command("report", "--since", "1h", "--check", "--contract", name)[0] == code, name

@@ -6,13 +6,13 @@ from pathlib import Path
 
 from finality.core.contracts.format_durations import rounded_duration
 from finality.features.scripts.command import flush
-from finality.features.scripts.reported_run import Run
+from finality.features.scripts.reported_run import ReportedRun
 from promises.virtual.first_token import TokenlessTeam
 from promises.virtual.substitution import load_product
 
 
 def run_script(team, phase, retry=""):
-    run = Run("backup", print, "acme")
+    run = ReportedRun("backup", print, "acme")
     if retry:
         run.retry(retry)
     run.begin()
@@ -22,13 +22,13 @@ def run_script(team, phase, retry=""):
 
 
 def attempts_of(team, run_id):
-    (job,) = [row for row in team.ask("acme", "jobs?series=backup")["jobs"] if row["key"].endswith(run_id)]
-    state = team.ask("acme", f"jobs/{job['key']}/contract-state")
+    (job,) = [row for row in team.request("acme", "jobs?series=backup")["jobs"] if row["key"].endswith(run_id)]
+    state = team.request("acme", f"jobs/{job['key']}/contract-state")
     return state["outcome"], [(row["number"], row["phase"]) for row in state["attempt_history"]]
 
 
 def notification_delay_s(team):
-    (row,) = team.ask("acme", "report")["contracts"]
+    (row,) = team.request("acme", "report")["contracts"]
     return row["notifications"]["median_s"]
 
 

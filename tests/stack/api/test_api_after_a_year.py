@@ -50,7 +50,7 @@ def test_a_flood_is_replayed_and_services_start_after_the_head_of_the_log_has_ex
     site.services.append(site.run("projector"))
 
     def letters() -> int:
-        return sum(row["code"] == "RATE_LIMITED" for row in site.ask("dead-letters") or ())
+        return sum(row["code"] == "RATE_LIMITED" for row in site.request("dead-letters") or ())
 
     until(lambda: 10 <= letters() == len(flood - site.outcomes().keys()), "a dead letter for each excess event")
     site.command("dead-letters", "replay", "--code", "RATE_LIMITED")
@@ -83,10 +83,10 @@ def test_a_flood_is_replayed_and_services_start_after_the_head_of_the_log_has_ex
     site.services.append(scaler)
     site.start_validator()
     for service in (site.api, scaler, site.services[-1]):
-        until(lambda service=service: "index_incomplete" in service.said, lambda service=service: f"{service}")
-    assert "index_outdated" in site.api.said
-    state = until(lambda: site.ask(f"jobs/{OPEN}/contract-state"), "the open job")
+        until(lambda service=service: "index_incomplete" in service.output, lambda service=service: f"{service}")
+    assert "index_outdated" in site.api.output
+    state = until(lambda: site.request(f"jobs/{OPEN}/contract-state"), "the open job")
     assert (state["phase"], state["expected"], state["proven"]) == ("RUNNING", {"phase": "SUCCEEDED"}, False)
-    assert until(lambda: site.ask(f"jobs/{min(recent)}/contract-state"), "a recent job")["proof"]["chain"]
+    assert until(lambda: site.request(f"jobs/{min(recent)}/contract-state"), "a recent job")["proof"]["chain"]
     shown = json.loads(site.command("jobs", "show", OPEN, "--json"))
     assert (shown["phase"], shown["proven"], faults_of("jobs-show", shown)) == ("RUNNING", False, [])

@@ -83,21 +83,21 @@ def operations_tried(address: str, folder: Path, *words: str) -> int:
     return int(count)
 
 
-def test_every_answer_of_the_service_is_as_the_document_says(stack1: Stack, tmp_path: Path) -> None:
+def test_responses_conform_to_the_openapi_document(stack1: Stack, tmp_path: Path) -> None:
     document = json.loads(DOCUMENT.read_text("utf-8"))
     with closing(ServedSite(stack1, tmp_path, guarded=True)) as site:
-        assert site.ask("openapi.json") == document
+        assert site.request("openapi.json") == document
         site.start_validator()
         site.command("alerts", "silence", "--contract", "night*", "--reason", "disks", "--for", "2h", "--owner", "me")
         site.replay_model_runs()
-        until(lambda: site.ask("job-alerts") and site.ask("silences"), "an alert and a silence to be shown")
+        until(lambda: site.request("job-alerts") and site.request("silences"), "an alert and a silence to be shown")
         excluded = f"--exclude-path-regex=^({STREAM}|{OPERATIONS})"
         count = operations_tried(site.address, tmp_path, excluded, f"-HAuthorization: Bearer {site.token}")
         until(lambda: "acme/canonical/prod/nightly/7" in site.outcomes(), "the job of the document's example")
     assert count == sum(len(row) for path, row in document["paths"].items() if not path.startswith(OPERATIONS)) - 1
 
 
-def test_every_operation_responds_as_the_document_says(stack1: Stack, tmp_path: Path) -> None:
+def test_operation_routes_conform_to_the_openapi_document(stack1: Stack, tmp_path: Path) -> None:
     """Most of these requests read from Kafka, so there are fewer for each route."""
     words = (f"--include-path-regex=^{OPERATIONS}", "--phases=fuzzing", "--max-examples=8")
     with closing(ServedSite(stack1, tmp_path, guarded=True)) as site:
@@ -106,11 +106,11 @@ def test_every_operation_responds_as_the_document_says(stack1: Stack, tmp_path: 
     assert count == sum(path.startswith(OPERATIONS) for path in json.loads(DOCUMENT.read_text("utf-8"))["paths"])
 
 
-def test_a_stream_begins_as_the_document_says(tmp_path: Path) -> None:
+def test_stream_route_conforms_to_the_openapi_document(tmp_path: Path) -> None:
     """Schemathesis waits for the end of each answer, and only a service that is stopping ends its streams."""
     with closing(ApiCase(tmp_path, model_events(), 1)) as case:
         case.read()
-        case.visitor = lambda headers, _: case.visitors[""] if headers.get("authorization") == "Bearer t" else None
+        case.principal = lambda headers, _: case.principals[""] if headers.get("authorization") == "Bearer t" else None
         with closing(Server(case.app, Address("127.0.0.1", 0))) as server:
             case.changes.end()
             words = (f"--include-path={STREAM}", "-HAuthorization: Bearer t")

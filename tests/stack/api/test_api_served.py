@@ -33,7 +33,7 @@ def site(stack1: Stack, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Se
     made = ServedSite(stack1, tmp_path_factory.mktemp("api"))
     try:
         text = packaged("contracts/models.yaml").read_text("utf-8")
-        applied = until(lambda: made.ask("contracts", "PUT", {"text": text}), "the contract")
+        applied = until(lambda: made.request("contracts", "PUT", {"text": text}), "the contract")
         assert applied["name"] == "nightly-models"
         made.replay_model_runs()
         yield made
@@ -41,16 +41,16 @@ def site(stack1: Stack, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Se
         made.close()
 
 
-def test_every_address_answers(site: ServedSite) -> None:
+def test_served_endpoints_return_the_expected_data(site: ServedSite) -> None:
     for path in PLAIN:
-        assert until(lambda path=path: site.ask(path) is not None, path)
-    state = site.ask(f"jobs/{KEY}/contract-state")
+        assert until(lambda path=path: site.request(path) is not None, path)
+    state = site.request(f"jobs/{KEY}/contract-state")
     assert state["outcome"] == "VIOLATED"
     assert state["delta"] == {"metrics.accuracy": "UNMET"}
-    history = site.ask(f"jobs/{KEY}/history")
+    history = site.request(f"jobs/{KEY}/history")
     assert history[-1]["index"] == state["proof"]["index"]
-    assert site.ask(f"jobs/{KEY}/verify", "POST")["ok"] is True
-    partitions = site.ask("partitions")
+    assert site.request(f"jobs/{KEY}/verify", "POST")["ok"] is True
+    partitions = site.request("partitions")
     assert len(partitions) == 2
     assert sum(row["published"] for row in partitions) > len(EXPECTED_OUTCOMES)
 
@@ -68,12 +68,12 @@ def test_the_examples_of_the_page_work(site: ServedSite, line: str) -> None:
         stream.terminate()
 
 
-def test_a_stream_goes_on_after_a_restart(site: ServedSite) -> None:
+def test_stream_resumes_after_a_restart(site: ServedSite) -> None:
     with urlopen(f"{site.address}/api/v1/events/stream", timeout=120) as stream:
         lines = iter(stream.readline, b"")
         last = next(line for line in lines if line.startswith(b"id: ")).decode().removeprefix("id: ").strip()
         site.api.stop()
-        site.api.ends(0)
+        site.api.assert_exits(0)
         assert list(lines)[-1:] in ([], [b"\n"]), "it ends between two events"
     event = '{"job": "acme/canonical/nightly/training/late", "phase": "SUCCEEDED", "at": "2026-03-12T00:00:00Z"}\n'
     (site.folder / "late.ndjson").write_text(event)
@@ -91,7 +91,7 @@ def test_a_stream_goes_on_after_a_restart(site: ServedSite) -> None:
     assert len(site.outcomes()) == len(EXPECTED_OUTCOMES) + 1
 
 
-def test_a_python_program_sends_an_event_and_waits_for_what_comes_of_it(site: ServedSite) -> None:
+def test_python_client_sends_an_event_and_waits_for_its_outcome(site: ServedSite) -> None:
     client = Finality(site.address)
     metrics = {"accuracy": 0.95, "throughput": 1300}
     event = {"job": "acme/canonical/nightly/training/..", "phase": "SUCCEEDED", "at": "2026-03-12T00:00:00Z"}
@@ -106,7 +106,7 @@ def test_a_python_program_sends_an_event_and_waits_for_what_comes_of_it(site: Se
     assert [row.name for row in client.sites() if row.here and row.role == "active"] == ["primary"]
 
 
-def test_an_outcome_is_certified_while_the_api_stands_still(site: ServedSite) -> None:
+def test_outcome_is_certified_while_the_api_is_frozen(site: ServedSite) -> None:
     key = "acme/canonical/nightly/training/unseen"
     event = {"job": key, "phase": "FAILED", "at": "2026-03-12T00:00:00Z", "labels": {"team": "models"}}
     (site.folder / "unseen.ndjson").write_text(json.dumps(event))
@@ -121,7 +121,7 @@ def test_an_outcome_is_certified_while_the_api_stands_still(site: ServedSite) ->
     until(lambda: site.outcomes().get(key) == "VIOLATED", "the same in the API")
 
 
-def test_it_listens_for_others_only_once_there_is_a_token(site: ServedSite) -> None:
+def test_listening_on_a_public_address_requires_a_token(site: ServedSite) -> None:
     """The address is one of documentation, which no machine has."""
     done = finality("--config", site.config, "run", "api", "--listen", "192.0.2.1:8080", folder=site.folder)
     assert done.code == 2

@@ -14,7 +14,7 @@ from support.servers.kafka_case import fresh_name
 from support.waiting import until
 
 
-def test_a_token_counts_at_both_sites_until_it_is_removed(stack1: Stack, tmp_path: Path) -> None:
+def test_token_is_valid_at_both_sites_until_it_is_removed(stack1: Stack, tmp_path: Path) -> None:
     config = tmp_path / "finality.toml"
     sites = "".join(
         f'[sites.{site}.kafka]\n"bootstrap.servers" = "{stack1.cluster(site).bootstrap}"\n'
@@ -34,22 +34,22 @@ def test_a_token_counts_at_both_sites_until_it_is_removed(stack1: Stack, tmp_pat
     command("setup", "apply", "--partitions", "1")
     context = load_context(str(config))
     gates = [access_of(context, site, is_local=True) for site in context.sites]
-    assert all(gate.visitor({"host": "localhost"}, {}) for gate in gates), "anonymous access before the first token"
+    assert all(gate.principal({"host": "localhost"}, {}) for gate in gates), "anonymous access before the first token"
     text = command("api", "token", "add", "--name", "grafana", "--role", "reader", "--tenant", "acme")
     headers = {"authorization": f"Bearer {text}"}
-    until(lambda: all(gate.visitor(headers, {}) for gate in gates), "the token at both sites")
+    until(lambda: all(gate.principal(headers, {}) for gate in gates), "the token at both sites")
     session = signed_in(gates[0], text)
     cookies = {"finality_session": session.text}
-    until(lambda: gates[1].visitor({}, cookies) == session.visitor, "the session at the other site")
+    until(lambda: gates[1].principal({}, cookies) == session.principal, "the session at the other site")
     until(lambda: '"used": "2' in command("api", "token", "list", "--json"), "its last use")
     assert faults_of("api-token-list", json.loads(command("api", "token", "list", "--json"))) == []
     other = command("api", "token", "add", "--name", "ci", "--role", "producer", "--tenant", "*", "--json")
     assert faults_of("api-token-add", json.loads(other)) == []
     assert text not in command("api", "token", "list"), "it is shown once"
     command("api", "token", "remove", "grafana")
-    until(lambda: not any(gate.visitor(headers, {}) or gate.visitor({}, cookies) for gate in gates), "its end")
+    until(lambda: not any(gate.principal(headers, {}) or gate.principal({}, cookies) for gate in gates), "its end")
     command("api", "token", "remove", "ci")
     gates += [access_of(context, site, is_local=True) for site in context.sites]
-    assert [gate.visitor({"host": "localhost"}, {}) for gate in gates] == [None] * 4, "anonymous access stays off"
+    assert [gate.principal({"host": "localhost"}, {}) for gate in gates] == [None] * 4, "anonymous access stays off"
     for gate in gates:
         gate.close()

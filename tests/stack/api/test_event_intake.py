@@ -33,7 +33,7 @@ SIGNED = {
 }
 
 
-def test_what_is_accepted_is_in_kafka_and_what_is_not_may_be_sent_again(
+def test_accepted_events_are_in_kafka_and_a_503_can_be_retried(
     kafka: KafkaCase, broker_pid: int, tmp_path: Path
 ) -> None:
     names = Names.of(fresh_name())

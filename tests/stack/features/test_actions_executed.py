@@ -53,17 +53,17 @@ def site(stack1: Stack, tmp_path: Path) -> Iterator[ServedSite]:
     made.close()
 
 
-def test_a_failed_job_is_run_again_and_its_history_says_why_and_how(site: ServedSite) -> None:
+def test_failed_job_is_rerun_and_its_history_shows_the_action(site: ServedSite) -> None:
     (site.folder / "nightly.yaml").write_text(CONTRACT)
     site.command("contracts", "apply", str(site.folder / "nightly.yaml"))
     event = {"job": JOB, "phase": "FAILED", "attempt": 1, "at": int(time.time())}  # An old run gets no action.
     (site.folder / "first.ndjson").write_text(json.dumps(event) + "\n")
     executor = site.services[-1]
     site.command("actions", "pause", "--owner", "ada", "--reason", "the cluster moves")
-    until(lambda: "ada paused all actions: the cluster moves" in executor.said, lambda: f"the pause of {executor}")
+    until(lambda: "ada paused all actions: the cluster moves" in executor.output, lambda: f"the pause of {executor}")
     site.command("replay", "--source", "canonical", str(site.folder / "first.ndjson"))
     site.command("actions", "resume")
-    until(lambda: site.outcomes().get(JOB) == "SATISFIED", lambda: f"{site.outcomes()}\n{executor.said}")
+    until(lambda: site.outcomes().get(JOB) == "SATISFIED", lambda: f"{site.outcomes()}\n{executor.output}")
     shown = finality("--config", site.config, "jobs", "show", JOB, "--json", folder=site.folder).document
     assert "command" in [row["kind"] for row in shown["history"]]
     (order,) = shown["orders"]

@@ -20,7 +20,7 @@ from support.waiting import until
 from support.web.alert_receivers import SECRET, WebhookServer
 
 
-def test_a_silence_holds_an_alert_until_it_is_taken_back(stack1: Stack, tmp_path: Path) -> None:
+def test_silence_suppresses_an_alert_until_it_is_removed(stack1: Stack, tmp_path: Path) -> None:
     server = WebhookServer(lambda: time.time_ns() // 10**6)
     config = tmp_path / "finality.toml"
     sites = "".join(
@@ -63,7 +63,7 @@ def test_a_silence_holds_an_alert_until_it_is_taken_back(stack1: Stack, tmp_path
     assert "silence 'x' does not exist" in command("alerts", "unsilence", "x", code=2).err
     command("alerts", "unsilence", ident)
     assert command("alerts", "silences", "--json").document == {"silences": []}
-    until(lambda: server.told, "the alert", alerting.step)
+    until(lambda: server.notifications, "the alert", alerting.step)
     until(lambda: [row["told"] for row in listed()] == [["hook"]], "who was told")
     assert "VIOLATED" in command("alerts", "list").out
     command("alerts", "silence", "--alert", row["id"], "--reason", "known", "--for", "1h")

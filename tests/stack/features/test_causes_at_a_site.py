@@ -17,10 +17,10 @@ def test_the_commands_read_the_certified_log(stack1, tmp_path):
     with closing(ServedSite(stack1, tmp_path)) as site:
         site.command("contracts", "apply", "contract.json")
         site.command("replay", "--source", "canonical", "events.ndjson")
-        until(lambda: (site.ask("causes") or {}).get("jobs") == 646, "the outcomes of all runs")
+        until(lambda: (site.request("causes") or {}).get("jobs") == 646, "the outcomes of all runs")
         report = json.loads(site.command("causes", "--contract", "nightly", "--json"))
         assert [cause["when"] for cause in report["causes"]] == [{"labels.node": "n3"}]
-        assert report["causes"] == site.ask("causes")["causes"]
+        assert report["causes"] == site.request("causes")["causes"]
         graph = json.loads(site.command("jobs", "explain", SLOW, "--json"))
         assert graph["scheduling"][0]["kind"] == "queue blocking"
-        assert graph == site.ask(f"jobs/{SLOW}/explanation")
+        assert graph == site.request(f"jobs/{SLOW}/explanation")

@@ -68,7 +68,7 @@ def site(stack1: Stack, tmp_path: Path, target: ActionTarget) -> Iterator[Served
     made.close()
 
 
-def test_each_order_counts_once_whoever_dies(site: ServedSite, target: ActionTarget) -> None:
+def test_each_action_request_takes_effect_once_despite_executor_kills(site: ServedSite, target: ActionTarget) -> None:
     slow: Slow = target.answer  # type: ignore[assignment]
     (site.folder / "nightly.yaml").write_text(CONTRACT)
     site.command("contracts", "apply", str(site.folder / "nightly.yaml"))
@@ -82,7 +82,7 @@ def test_each_order_counts_once_whoever_dies(site: ServedSite, target: ActionTar
     until(lambda: slow.seen >= 1, lambda: f"an order under way; {first}, {second}")
     for executor in (first, second):
         executor.signal(signal.SIGKILL)
-        executor.ends(-signal.SIGKILL)
+        executor.assert_exits(-signal.SIGKILL)
     third = site.run("executor")
     site.services.append(third)
     slow.may.set()

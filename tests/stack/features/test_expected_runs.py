@@ -61,7 +61,7 @@ def test_a_slot_without_a_run_gets_an_outcome_and_a_run_gets_its_slot(site: Serv
 
     service = validator_of(load_context(str(site.config)), "primary", "127.0.0.1:0", "", "", None, 0.1)
     known = {"tenant": "acme", "contract": "nightly", "upto": (slots[0] - 1) // 10**6}
-    service.notes.notes.say(note_key(TIMETABLE, timetable_id("acme", "nightly")), known, time.time_ns())
+    service.notes.notes.put_note(note_key(TIMETABLE, timetable_id("acme", "nightly")), known, time.time_ns())
     wanted = {f"acme/canonical/expected/run/nightly@{moment(slot)}" for slot in (slots[0], slots[2])}
     try:
         until(lambda: wanted <= site.outcomes().keys(), lambda: f"{wanted}; there is {site.outcomes()}", service.step)
@@ -71,7 +71,7 @@ def test_a_slot_without_a_run_gets_an_outcome_and_a_run_gets_its_slot(site: Serv
     outcomes = site.outcomes()
     assert {outcomes[job] for job in wanted} == {"VIOLATED"}
     assert f"acme/canonical/expected/run/nightly@{moment(slots[1])}" not in outcomes
-    missed = site.ask(f"jobs/{min(wanted)}/contract-state")
+    missed = site.request(f"jobs/{min(wanted)}/contract-state")
     assert missed["reason"] == "NEVER_BEGAN"
     assert missed["delta"] == {"phase": "UNMET"}
 

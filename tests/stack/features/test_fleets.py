@@ -78,7 +78,7 @@ def told(address: str, fleet: str = "far") -> float:
     return float(answer.metricValues[0].metricValueFloat)
 
 
-def test_jobs_that_wait_bring_workers_and_decisions_say_why(site: ServedSite, stack1: Stack) -> None:
+def test_pending_jobs_scale_the_fleet_and_decisions_give_the_reason(site: ServedSite, stack1: Stack) -> None:
     (port,) = choose_ports(1)
     scaler = site.run("scaler", "--listen", f"127.0.0.1:{port}")
     fleet = site.run("fleet")
@@ -89,7 +89,9 @@ def test_jobs_that_wait_bring_workers_and_decisions_say_why(site: ServedSite, st
     until(lambda: len(workers_of(site)) == 3, lambda: f"its most; {fleet}")
     until(lambda: told(f"127.0.0.1:{port}") == 5, lambda: f"all that may be; {scaler}")
     sizes = {"primary/far": 5, "primary/near": 3, "primary/advised": 2, "primary/own": 2}
-    until(lambda: {row["name"]: row["workers"] for row in site.ask("fleets") or []} == sizes, "the API to know them")
+    until(
+        lambda: {row["name"]: row["workers"] for row in site.request("fleets") or []} == sizes, "the API to know them"
+    )
     assert not (site.folder / "began").exists(), "advice starts nobody"
 
     shown = finality("--config", site.config, "decisions", "show", "primary/far", "--json", folder=site.folder).document
@@ -109,7 +111,7 @@ def test_jobs_that_wait_bring_workers_and_decisions_say_why(site: ServedSite, st
     (broker,) = stack1.brokers()
     broker.pause()
     try:
-        until(lambda: "sizes_stay" in scaler.said, lambda: f"it to say that it knows nothing: {scaler}")
+        until(lambda: "sizes_stay" in scaler.output, lambda: f"it to say that it knows nothing: {scaler}")
         assert told(f"127.0.0.1:{port}") == 5
     finally:
         broker.resume()
@@ -118,5 +120,5 @@ def test_jobs_that_wait_bring_workers_and_decisions_say_why(site: ServedSite, st
     fleet.stop()
     again: Running = site.run("fleet")
     site.services[-1] = again
-    until(lambda: "3 workers still running" in again.said, lambda: f"them to be found by {again}")
+    until(lambda: "3 workers still running" in again.output, lambda: f"them to be found by {again}")
     assert {worker.pid for worker in workers_of(site)} == known  # type: ignore[attr-defined]

@@ -108,7 +108,7 @@ def case(stack1: Stack, tmp_path: Path) -> Iterator[Case]:
     made.close()
 
 
-def test_people_are_told_once_of_drift_probes_and_outcomes(case: Case) -> None:
+def test_drift_probe_and_outcome_alerts_are_sent_once(case: Case) -> None:
     case.apply(slow="1h", quick="none")
     case.send(1, quick_0="FAILED")
     case.run_until(lambda: case.service.tells, "the end of the log")
@@ -136,5 +136,5 @@ def test_people_are_told_once_of_drift_probes_and_outcomes(case: Case) -> None:
     receipt = json.loads(case.site.command("alerts", "why", key, "--json"))
     assert faults_of("alerts-why", receipt) == []
     assert [row["state"] for row in receipt["notifications"]] == ["sent"]
-    until(lambda: case.site.ask(f"jobs/{key}/notifications") == receipt, "the same receipt from the API")
+    until(lambda: case.site.request(f"jobs/{key}/notifications") == receipt, "the same receipt from the API")
     assert "did not miss its contract" in case.site.command("alerts", "why", key.replace("-1", "-2"))

@@ -21,7 +21,7 @@ STALL = Alert("STALLED", "primary", "r1", 3, "VOTERS", "STALLED: start r2", 7, 9
 OTHER = Alert("STALLED", "primary", "r2", 3, "VOTERS", "STALLED: start r1", 7, 9)
 
 
-def test_an_alert_is_told_once_and_ended_by_whoever_knows(kafka: KafkaCase) -> None:
+def test_alert_is_written_once_and_resolved_by_the_next_process(kafka: KafkaCase) -> None:
     names = Names.of(fresh_name())
     kafka.create(names.alerts, 1, {"cleanup.policy": "compact"})
     said: list[str] = []
@@ -48,7 +48,7 @@ def test_an_alert_is_told_once_and_ended_by_whoever_knows(kafka: KafkaCase) -> N
     assert said[2:] == ["system alert STALLED is resolved: primary partition 3, r1"]
 
 
-def test_whoever_ends_leaves_only_what_stays_true_of_it(kafka: KafkaCase) -> None:
+def test_shutdown_resolves_stall_alerts_but_keeps_quarantine_alerts(kafka: KafkaCase) -> None:
     names = Names.of(fresh_name())
     kafka.create(names.alerts, 1, {"cleanup.policy": "compact"})
     alerts = KafkaAlerts(kafka.settings, names, "r1", lambda line: None)
@@ -63,7 +63,7 @@ def test_whoever_ends_leaves_only_what_stays_true_of_it(kafka: KafkaCase) -> Non
     until(lambda: told() == {STALL.key: False, wrong.key: True}, "the end of the stall")
 
 
-def test_alerts_that_no_broker_took_are_told_again_when_one_does(kafka: KafkaCase) -> None:
+def test_alerts_rejected_by_the_broker_are_retried(kafka: KafkaCase) -> None:
     names = Names.of(fresh_name())
     kafka.create(names.alerts, 1, {"cleanup.policy": "compact", "max.message.bytes": "100"})
     said: list[str] = []

@@ -123,7 +123,7 @@ def test_the_lag_is_reported_while_another_thread_polls(kafka: KafkaCase) -> Non
     one.reader.close()
 
 
-def test_a_resume_offset_that_is_gone_is_a_named_fault(kafka: KafkaCase) -> None:
+def test_expired_resume_offset_raises_retention_overtook(kafka: KafkaCase) -> None:
     topic = kafka.topic(1)
     kafka.fill(topic, [b"a", b"b", b"c"])
     first = _Reader(kafka, topic)
@@ -140,7 +140,7 @@ def test_a_resume_offset_that_is_gone_is_a_named_fault(kafka: KafkaCase) -> None
 
 
 @pytest.mark.parametrize("reports", [1, 5])
-def test_a_batch_that_nobody_can_unpack_is_handed_out_by_its_places(kafka: KafkaCase, reports, monkeypatch) -> None:
+def test_records_of_an_undecodable_batch_are_returned_as_unreadable(kafka: KafkaCase, reports, monkeypatch) -> None:
     """Two records that fill 120 MB, from a few kilobytes: without a rule they would hold up their partition.
 
     The client fetches such a batch again and again, so one poll can hold any number of reports of it.
@@ -178,7 +178,7 @@ def test_a_batch_that_nobody_can_unpack_is_handed_out_by_its_places(kafka: Kafka
     kafka.delete(topic)
 
 
-def test_a_damaged_record_is_a_named_fault_and_never_left_out(kafka: KafkaCase, stack1: Stack) -> None:
+def test_damaged_record_raises_log_damaged_and_is_never_skipped(kafka: KafkaCase, stack1: Stack) -> None:
     topic = kafka.topic(1)
     for value in (b"one", b"two", b"six"):
         kafka.fill(topic, [value])

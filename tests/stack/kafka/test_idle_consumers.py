@@ -32,7 +32,7 @@ def values(kafka, topic, *start):
     return [record.value for record in read_to_end(kafka.settings, topic, 0, *start)]
 
 
-def test_a_series_of_short_reads_and_questions_opens_each_kind_of_client_once(kafka, opened, monkeypatch):
+def test_repeated_reads_and_queries_open_each_kind_of_client_once(kafka, opened, monkeypatch):
     for patience in (
         "client.read_to_end._SHORT_S",
         "client.connection_check._ANSWER_S",
@@ -67,7 +67,7 @@ def test_a_topic_that_was_created_again_or_cut_is_read_as_it_is_now(kafka, opene
     assert values(kafka, topic) == [b"c"]
 
 
-def test_an_open_connection_does_not_hide_a_broker_that_stands_still(kafka, opened, broker_pid):
+def test_open_connection_does_not_hide_a_frozen_broker(kafka, opened, broker_pid):
     topic = kafka.topic()
     kafka.fill(topic, [b"a"])
     assert values(kafka, topic) == [b"a"]

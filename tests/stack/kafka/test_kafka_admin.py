@@ -22,6 +22,7 @@ from finality.kafka.client.read_to_end import end_offsets, read_to_end
 from finality.kafka.setup.create_topics import Applied, KafkaSite, apply, check, read_genesis
 from finality.kafka.setup.topic_plan import new_genesis
 from support.servers.kafka_case import TIMEOUT_S, KafkaCase, fresh_name
+from support.waiting import until
 
 
 @pytest.fixture(autouse=True)
@@ -87,7 +88,7 @@ def test_set_up_makes_every_topic_and_one_genesis_and_repeating_it_changes_nothi
         assert check(site, ["borg"]) == []
 
 
-def test_many_who_set_up_at_once_agree(kafka: KafkaCase) -> None:
+def test_concurrent_setups_agree_on_one_genesis(kafka: KafkaCase) -> None:
     sites = two_sites(kafka)
     together = threading.Barrier(4)
     done: list[Applied] = []
@@ -135,7 +136,7 @@ def test_options_that_contradict_the_genesis_are_refused(kafka: KafkaCase) -> No
         set_up({"dr": sites["dr"]}, wish())
 
 
-def test_two_histories_are_never_joined(kafka: KafkaCase) -> None:
+def test_sites_with_different_geneses_are_rejected(kafka: KafkaCase) -> None:
     one = two_sites(kafka)
     other = two_sites(kafka)
     set_up(one, wish())
@@ -144,7 +145,7 @@ def test_two_histories_are_never_joined(kafka: KafkaCase) -> None:
         set_up({"primary": one["primary"], "dr": other["dr"]}, wish())
 
 
-def test_an_input_partition_that_begins_otherwise_is_named(kafka: KafkaCase) -> None:
+def test_input_partition_with_a_foreign_first_record_is_rejected(kafka: KafkaCase) -> None:
     sites = two_sites(kafka)
     topic = kafka.create(sites["primary"].names.topic("input"), PARTITIONS, {})
     kafka.fill(topic, [b"something"], 2)
@@ -154,7 +155,7 @@ def test_an_input_partition_that_begins_otherwise_is_named(kafka: KafkaCase) -> 
     assert any(f"{topic}[2]: first record is another" in line for line in found)
 
 
-def test_a_control_topic_that_begins_otherwise_is_named(kafka: KafkaCase) -> None:
+def test_control_topic_with_a_foreign_first_record_is_rejected(kafka: KafkaCase) -> None:
     sites = two_sites(kafka)
     kafka.create(sites["dr"].names.control, 1, {})
     kafka.fill(sites["dr"].names.control, [b"something"])
@@ -162,7 +163,7 @@ def test_a_control_topic_that_begins_otherwise_is_named(kafka: KafkaCase) -> Non
         set_up(sites, wish())
 
 
-def test_where_retention_took_the_genesis_control_still_has_it(kafka: KafkaCase) -> None:
+def test_genesis_expired_from_input_is_read_from_the_control_topic(kafka: KafkaCase) -> None:
     sites = two_sites(kafka)
     applied = set_up(sites, wish())
     topic = sites["primary"].names.topic("input")
@@ -176,7 +177,7 @@ def test_where_retention_took_the_genesis_control_still_has_it(kafka: KafkaCase)
     assert check(sites["primary"]) == []
 
 
-def test_every_planted_difference_is_named(kafka: KafkaCase) -> None:
+def test_check_reports_every_planted_difference(kafka: KafkaCase) -> None:
     sites = two_sites(kafka)
     names = sites["primary"].names
     kafka.create(names.topic("deltas"), 3, {})
@@ -187,6 +188,8 @@ def test_every_planted_difference_is_named(kafka: KafkaCase) -> None:
     alter(kafka, names.topic("input"), "retention.ms", "1000000")
     alter(kafka, names.control, "message.timestamp.type", "LogAppendTime")
     kafka.delete(names.topic("outcomes"))
+    # The controller confirms a change before the broker applies it. The broker applies the changes in order.
+    until(lambda: names.topic("outcomes") not in kafka.admin.list_topics(timeout=TIMEOUT_S).topics, "the deletion")
     found = {(d.topic, d.setting): (d.found, d.wanted) for d in check(sites["primary"], ["borg"])}
     deltas = {name: found.pop((topic, name)) for topic, name in list(found) if topic == names.topic("deltas")}
     assert found == {
@@ -216,7 +219,7 @@ def test_an_input_with_the_wrong_number_of_partitions_is_refused(kafka: KafkaCas
         set_up(sites, wish())
 
 
-def test_a_later_generation_is_left_to_its_copier(kafka: KafkaCase) -> None:
+def test_setup_writes_no_genesis_to_a_later_generation(kafka: KafkaCase) -> None:
     sites = two_sites(kafka)
     applied = set_up(sites, wish())
     later = {name: KafkaSite(site.settings, Names.of(site.names.namespace, 2)) for name, site in sites.items()}
@@ -226,7 +229,7 @@ def test_a_later_generation_is_left_to_its_copier(kafka: KafkaCase) -> None:
     assert set(end_offsets(kafka.settings, later["primary"].names.topic("input")).values()) == {0}
 
 
-def test_a_site_that_was_not_set_up_says_so(kafka: KafkaCase) -> None:
+def test_uninitialized_site_error_suggests_setup_apply(kafka: KafkaCase) -> None:
     site = two_sites(kafka)["primary"]
     with pytest.raises(UsageError, match="setup apply"):
         check(site)
@@ -234,7 +237,7 @@ def test_a_site_that_was_not_set_up_says_so(kafka: KafkaCase) -> None:
         read_genesis(site.settings, site.names)
 
 
-def test_a_cluster_out_of_reach_is_a_dependency() -> None:
+def test_unreachable_cluster_raises_a_dependency_error() -> None:
     nowhere = KafkaSite(KafkaSettings.of({"bootstrap.servers": "127.0.0.1:1"}), Names.of("nowhere"))
     with pytest.raises(DependencyError):
         apply({"dr": nowhere, "primary": nowhere}, wish(), timeout_s=1)

@@ -37,7 +37,7 @@ def reports(appender: KafkaAppender, count: int) -> list[Delivery]:
     return found
 
 
-def test_each_append_is_reported_once_with_its_place(kafka: KafkaCase) -> None:
+def test_each_append_is_reported_once_with_partition_and_offset(kafka: KafkaCase) -> None:
     topic = kafka.topic(partitions=3)
     appender = kafka.appender(topic)
     tickets = {appender.append(n % 3, b"k", b"%d" % n, [("h", b"x")]): n for n in range(300)}
@@ -55,7 +55,7 @@ def test_each_append_is_reported_once_with_its_place(kafka: KafkaCase) -> None:
     appender.close()
 
 
-def test_the_original_s_time_can_be_kept(kafka: KafkaCase) -> None:
+def test_append_can_keep_the_original_timestamp(kafka: KafkaCase) -> None:
     topic = kafka.topic()
     appender = kafka.appender(topic)
     appender.append(0, None, b"x", [], timestamp=1_000_000_000_000)
@@ -64,7 +64,7 @@ def test_the_original_s_time_can_be_kept(kafka: KafkaCase) -> None:
     appender.close()
 
 
-def test_the_largest_record_that_is_let_through_is_taken_by_the_broker(kafka: KafkaCase) -> None:
+def test_broker_accepts_the_largest_record_that_the_appender_allows(kafka: KafkaCase) -> None:
     limit = 20_000
     topic = kafka.topic(max_message_bytes=str(limit))
     appender = kafka.appender(topic, max_bytes=limit)
@@ -80,7 +80,7 @@ def test_the_largest_record_that_is_let_through_is_taken_by_the_broker(kafka: Ka
     appender.close()
 
 
-def test_a_refusal_by_the_broker_is_a_report(kafka: KafkaCase) -> None:
+def test_broker_rejection_gives_a_delivery_error(kafka: KafkaCase) -> None:
     topic = kafka.topic(max_message_bytes="5000")
     appender = kafka.appender(topic)
     appender.append(0, None, os.urandom(9_000), [])
@@ -89,7 +89,7 @@ def test_a_refusal_by_the_broker_is_a_report(kafka: KafkaCase) -> None:
 
 
 @pytest.mark.parametrize("count", [1, 2, 100])
-def test_a_fatal_error_answers_every_open_ticket(kafka: KafkaCase, count: int) -> None:
+def test_fatal_error_fails_every_pending_append(kafka: KafkaCase, count: int) -> None:
     """A hole is fatal for a gapless producer, and the client raises that in the middle of the reports."""
     appender = kafka.appender(kafka.topic(2, max_message_bytes="100"), gapless=True, linger_ms=50)
     tickets = [appender.append(number % 2, None, os.urandom(300), ()) for number in range(count)]
@@ -101,7 +101,7 @@ def test_a_fatal_error_answers_every_open_ticket(kafka: KafkaCase, count: int) -
     assert appender.poll() == []
 
 
-def test_a_full_queue_says_again_later() -> None:
+def test_full_queue_raises_retry() -> None:
     appender = KafkaAppender(KafkaSettings.of({"bootstrap.servers": "127.0.0.1:1"}), "t", message_timeout_s=600)
 
     def fill() -> None:
@@ -113,9 +113,7 @@ def test_a_full_queue_says_again_later() -> None:
     appender.close()
 
 
-def test_a_broker_that_stands_still_gives_delivery_errors_and_a_fresh_producer_goes_on(
-    kafka: KafkaCase, broker_pid: int
-) -> None:
+def test_frozen_broker_gives_delivery_errors_and_reset_recovers(kafka: KafkaCase, broker_pid: int) -> None:
     topic = kafka.topic()
     kafka.fill(topic, [b"first"])
     appender = kafka.appender(topic, message_timeout_s=2)
@@ -162,7 +160,7 @@ def test_reset_drops_what_is_in_flight_without_waiting(kafka: KafkaCase, broker_
     appender.close()
 
 
-def test_gapless_waits_for_a_broker_that_comes_back_and_skips_nothing(kafka: KafkaCase, broker_pid: int) -> None:
+def test_gapless_appender_skips_nothing_across_a_broker_freeze(kafka: KafkaCase, broker_pid: int) -> None:
     topic = kafka.topic()
     kafka.fill(topic, [b"first"])
     appender = kafka.appender(topic, gapless=True, message_timeout_s=1, linger_ms=5)
@@ -176,7 +174,7 @@ def test_gapless_waits_for_a_broker_that_comes_back_and_skips_nothing(kafka: Kaf
     appender.close()
 
 
-def test_no_broker_is_a_report_and_not_an_exception() -> None:
+def test_unreachable_broker_gives_a_delivery_error_not_an_exception() -> None:
     appender = KafkaAppender(KafkaSettings.of({"bootstrap.servers": "127.0.0.1:1"}), "t", message_timeout_s=1)
     appender.append(0, None, b"x", [])
     assert [report.error for report in reports(appender, 1)] == ["_MSG_TIMED_OUT"]
@@ -198,7 +196,7 @@ class Dead:
         """Nothing is there."""
 
 
-def test_a_dead_producer_answers_with_reports_until_it_is_reset(kafka: KafkaCase) -> None:
+def test_dead_producer_gives_delivery_errors_until_it_is_reset(kafka: KafkaCase) -> None:
     topic = kafka.topic()
     appender = kafka.appender(topic)
     appender._producer = Dead()  # type: ignore[assignment]
@@ -211,7 +209,7 @@ def test_a_dead_producer_answers_with_reports_until_it_is_reset(kafka: KafkaCase
     appender.close()
 
 
-def test_an_absent_broker_costs_the_tail_reader_its_time_and_no_more() -> None:
+def test_end_offsets_times_out_on_an_unreachable_broker() -> None:
     began = time.monotonic()
     with pytest.raises(DependencyError):
         end_offsets(KafkaSettings.of({"bootstrap.servers": "127.0.0.1:1"}), "t", (0,), timeout_s=1)

@@ -74,7 +74,7 @@ def test_every_record_of_every_partition_comes_once_and_in_order(kafka: KafkaCas
     reader.close()
 
 
-def test_the_end_is_refreshed_and_dated_before_the_question(kafka: KafkaCase) -> None:
+def test_end_offset_is_refreshed_and_timestamped_before_the_request(kafka: KafkaCase) -> None:
     topic = kafka.topic()
     kafka.fill(topic, [b"a", b"b"])
     reader = open_reader(kafka, topic)
@@ -172,7 +172,7 @@ def test_an_exception_that_passes_through_consume_loses_nothing(kafka: KafkaCase
     reader.close()
 
 
-def test_a_hole_is_a_fault_in_a_dense_topic_only(kafka: KafkaCase) -> None:
+def test_offset_gap_is_a_fault_only_in_a_dense_topic(kafka: KafkaCase) -> None:
     topic = kafka.topic()
     kafka.fill(topic, [b"a"])
     producer = Producer({**kafka.settings.options, "transactional.id": topic})
@@ -193,7 +193,7 @@ def test_a_hole_is_a_fault_in_a_dense_topic_only(kafka: KafkaCase) -> None:
     dense.close()
 
 
-def test_a_log_cut_above_the_position_is_retention_overtook_for_good(kafka: KafkaCase) -> None:
+def test_deleting_unread_records_raises_retention_overtook_permanently(kafka: KafkaCase) -> None:
     topic = kafka.topic()
     kafka.fill(topic, [b"%d" % n for n in range(30)])
     reader = open_reader(kafka, topic, {0: 5})
@@ -207,7 +207,7 @@ def test_a_log_cut_above_the_position_is_retention_overtook_for_good(kafka: Kafk
     reader.close()
 
 
-def test_a_log_cut_below_the_position_goes_on(kafka: KafkaCase) -> None:
+def test_deleting_already_read_records_does_not_stop_the_reader(kafka: KafkaCase) -> None:
     topic = kafka.topic()
     kafka.fill(topic, [b"%d" % n for n in range(30)])
     reader = open_reader(kafka, topic)
@@ -218,7 +218,7 @@ def test_a_log_cut_below_the_position_goes_on(kafka: KafkaCase) -> None:
     reader.close()
 
 
-def test_a_position_above_the_end_is_a_shrunk_log(kafka: KafkaCase) -> None:
+def test_position_beyond_the_end_raises_log_shrunk(kafka: KafkaCase) -> None:
     topic = kafka.topic()
     kafka.fill(topic, [b"a"])
     reader = open_reader(kafka, topic, {0: 7})
@@ -229,7 +229,7 @@ def test_a_position_above_the_end_is_a_shrunk_log(kafka: KafkaCase) -> None:
 
 
 @pytest.mark.parametrize("count", [3, 40], ids=["shorter", "longer"])
-def test_a_topic_deleted_and_made_again_is_named(kafka: KafkaCase, count: int) -> None:
+def test_recreated_topic_raises_topic_recreated(kafka: KafkaCase, count: int) -> None:
     topic = kafka.topic()
     kafka.fill(topic, [b"%d" % n for n in range(10)])
     reader = open_reader(kafka, topic)
@@ -241,7 +241,7 @@ def test_a_topic_deleted_and_made_again_is_named(kafka: KafkaCase, count: int) -
     reader.close()
 
 
-def test_a_topic_that_was_deleted_is_a_shrunk_log(kafka: KafkaCase) -> None:
+def test_deleted_topic_raises_log_shrunk(kafka: KafkaCase) -> None:
     topic = kafka.topic()
     kafka.fill(topic, [b"a"])
     reader = open_reader(kafka, topic)
@@ -253,7 +253,7 @@ def test_a_topic_that_was_deleted_is_a_shrunk_log(kafka: KafkaCase) -> None:
     reader.close()
 
 
-def test_what_is_not_there_is_wrong_usage(kafka: KafkaCase) -> None:
+def test_missing_topic_or_partition_is_a_usage_error(kafka: KafkaCase) -> None:
     with pytest.raises(UsageError, match="setup apply"):
         open_reader(kafka, "no.such.topic")
     topic = kafka.topic(partitions=2)
@@ -261,7 +261,7 @@ def test_what_is_not_there_is_wrong_usage(kafka: KafkaCase) -> None:
         open_reader(kafka, topic, {1: 0, 2: 0})
 
 
-def test_a_broker_that_stands_still_is_silence_and_then_goes_on(kafka: KafkaCase, broker_pid: int) -> None:
+def test_reader_polls_empty_during_a_broker_freeze_and_then_resumes(kafka: KafkaCase, broker_pid: int) -> None:
     topic = kafka.topic()
     kafka.fill(topic, [b"%d" % n for n in range(5)])
     reader = open_reader(kafka, topic)
@@ -276,7 +276,7 @@ def test_a_broker_that_stands_still_is_silence_and_then_goes_on(kafka: KafkaCase
 
 
 def test_a_client_that_silently_stops_fetching_a_partition_is_replaced(kafka, monkeypatch):
-    monkeypatch.setattr("finality.kafka.client.reader._FIRST_PATIENCE_NS", 10**9)
+    monkeypatch.setattr("finality.kafka.client.reader._FIRST_TIMEOUT_NS", 10**9)
     topic = kafka.topic(partitions=2)
     kafka.fill(topic, [b"before"], 1)
     reader = open_reader(kafka, topic, {0: 0, 1: 0})
@@ -288,7 +288,7 @@ def test_a_client_that_silently_stops_fetching_a_partition_is_replaced(kafka, mo
 
 
 def test_a_commit_marker_at_the_end_is_no_stall(kafka, monkeypatch):
-    monkeypatch.setattr("finality.kafka.client.reader._FIRST_PATIENCE_NS", 10**9)
+    monkeypatch.setattr("finality.kafka.client.reader._FIRST_TIMEOUT_NS", 10**9)
     topic = kafka.topic()
     producer = Producer({**kafka.settings.options, "transactional.id": topic})
     producer.init_transactions(TIMEOUT_S)

@@ -27,7 +27,7 @@ RULES = {
 }
 
 
-def test_a_missing_right_is_named(tmp_path: Path) -> None:
+def test_missing_permission_is_reported(tmp_path: Path) -> None:
     stack = Stack.start(tmp_path, with_dr=False, overrides=RULES, deadline_s=DEADLINE_S, tied=True)
     try:
         settings = KafkaSettings.of({"bootstrap.servers": stack.primary.bootstrap})

@@ -34,7 +34,7 @@ def transactional(kafka: KafkaCase, name: str) -> Producer:
     return producer
 
 
-def test_all_records_up_to_the_end_as_it_was(kafka: KafkaCase) -> None:
+def test_read_to_end_stops_at_the_initial_end_offset(kafka: KafkaCase) -> None:
     topic = kafka.topic(partitions=2)
     kafka.fill(topic, [b"%d" % n for n in range(12_000)], 1)
     assert list(read_to_end(kafka.settings, topic, 0)) == []
@@ -47,7 +47,7 @@ def test_all_records_up_to_the_end_as_it_was(kafka: KafkaCase) -> None:
     assert list(read_to_end(kafka.settings, topic, 1, 12_001)) == []
 
 
-def test_ends_that_hold_no_record_are_reached(kafka: KafkaCase) -> None:
+def test_reads_reach_an_end_that_is_a_transaction_marker(kafka: KafkaCase) -> None:
     topic = kafka.topic()
     producer = transactional(kafka, topic)
     producer.begin_transaction()
@@ -66,7 +66,7 @@ def test_ends_that_hold_no_record_are_reached(kafka: KafkaCase) -> None:
     assert [record.value for record in last] == [b"kept"]
 
 
-def test_what_an_open_transaction_holds_back_is_not_there_for_committed_readers(kafka: KafkaCase) -> None:
+def test_read_committed_stops_before_an_open_transaction(kafka: KafkaCase) -> None:
     topic = kafka.topic()
     kafka.fill(topic, [b"before"])
     producer = transactional(kafka, topic)
@@ -82,7 +82,7 @@ def test_what_an_open_transaction_holds_back_is_not_there_for_committed_readers(
 
 
 @pytest.mark.parametrize(("count", "expected"), [(0, []), (1, [9]), (3, [7, 8, 9]), (50, [4, 5, 6, 7, 8, 9])])
-def test_the_last_records(kafka: KafkaCase, count: int, expected: list[int]) -> None:
+def test_last_records_returns_the_newest_retained_records(kafka: KafkaCase, count: int, expected: list[int]) -> None:
     topic = kafka.topic()
     kafka.fill(topic, [b"%d" % n for n in range(10)])
     kafka.cut(topic, 0, 4)
@@ -90,7 +90,7 @@ def test_the_last_records(kafka: KafkaCase, count: int, expected: list[int]) -> 
     assert [record.offset for record in last_records(kafka.settings, topic, 0, count)] == expected
 
 
-def test_the_first_record(kafka: KafkaCase) -> None:
+def test_first_record_returns_the_oldest_record_or_none(kafka: KafkaCase) -> None:
     topic = kafka.topic()
     assert first_record(kafka.settings, topic, 0) is None
     kafka.fill(topic, [b"a", b"b"])
@@ -101,7 +101,7 @@ def test_the_first_record(kafka: KafkaCase) -> None:
     assert first_record(kafka.settings, topic, 0) is None
 
 
-def test_identity_and_absence(kafka: KafkaCase) -> None:
+def test_describe_returns_the_topic_id_and_missing_topics_are_errors(kafka: KafkaCase) -> None:
     topic = kafka.topic(partitions=3)
     identity, count = describe(kafka.settings, topic)
     assert len(identity) == 22

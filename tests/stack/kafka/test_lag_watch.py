@@ -63,7 +63,7 @@ def test_an_old_record_holds_log_time_until_its_offset_is_committed(kafka: Kafka
     assert [line.partition(":")[0] for line in watched.said] == ["log time is HELD", "log time has resumed"]
 
 
-def test_a_reader_that_stands_still_is_noticed_before_the_bound(kafka: KafkaCase) -> None:
+def test_stalled_reader_is_detected_before_log_time_is_held(kafka: KafkaCase) -> None:
     watched = _Watched(kafka, 3600.0)
     topic = watched.topic()
     watch = watched._watch
@@ -74,7 +74,7 @@ def test_a_reader_that_stands_still_is_noticed_before_the_bound(kafka: KafkaCase
     assert watched.said == []
 
 
-def test_what_transactions_leave_behind_is_not_unread(kafka: KafkaCase) -> None:
+def test_commit_markers_do_not_count_as_lag(kafka: KafkaCase) -> None:
     """A commit marker takes an offset that no reader ever passes by reading a record."""
     watched = _Watched(kafka)
     topic = watched.topic()
@@ -88,7 +88,7 @@ def test_what_transactions_leave_behind_is_not_unread(kafka: KafkaCase) -> None:
     watched.becomes("")
 
 
-def test_records_that_retention_took_unread_hold_log_time(kafka: KafkaCase) -> None:
+def test_unread_records_deleted_by_retention_hold_log_time(kafka: KafkaCase) -> None:
     watched = _Watched(kafka)
     topic = watched.topic()
     kafka.fill(topic, [b"a", b"b", b"c"])

@@ -27,7 +27,7 @@ def legs(notes: Notes) -> dict[str, int]:
     return {name: pet.legs for name, pet in notes.all("pet", Pet, time.time_ns()).items()}
 
 
-def test_each_site_alone_has_what_was_said_at_both(stack1: Stack) -> None:
+def test_each_site_stores_the_notes_written_at_both(stack1: Stack) -> None:
     names = Names.of(fresh_name())
     sites = {
         site: KafkaSettings.of({"bootstrap.servers": stack1.cluster(site).bootstrap}) for site in ("primary", "dr")
@@ -37,19 +37,19 @@ def test_each_site_alone_has_what_was_said_at_both(stack1: Stack) -> None:
     KafkaCase(sites["primary"]).create(names.notes, 1, {"cleanup.policy": "compact"})
     notes, away = read_notes(sites, names)
     assert away.keys() == {"dr"}
-    notes.say(note_key("pet", "rex"), {"legs": 4}, time.time_ns())
-    notes.say(note_key("pet", "tom"), {"legs": 4}, time.time_ns())
+    notes.put_note(note_key("pet", "rex"), {"legs": 4}, time.time_ns())
+    notes.put_note(note_key("pet", "tom"), {"legs": 4}, time.time_ns())
     write_notes({"primary": sites["primary"]}, names, notes)
 
     KafkaCase(sites["dr"]).create(names.notes, 1, {"cleanup.policy": "compact"})
     follower = FollowedNotes(sites, names, "dr")
     alone = {"dr": sites["dr"]}
     until(lambda: follower.follow() or legs(read_notes(alone, names)[0]) == {"rex": 4, "tom": 4}, "the copies")
-    follower.notes.say(note_key("pet", "ida"), {"legs": 2}, time.time_ns())
+    follower.notes.put_note(note_key("pet", "ida"), {"legs": 2}, time.time_ns())
     follower.settle(60)
 
     notes, away = read_notes(sites, names)
-    notes.say(note_key("pet", "rex"), None, time.time_ns())
+    notes.put_note(note_key("pet", "rex"), None, time.time_ns())
     write_notes(sites, names, notes)
     until(lambda: follower.follow() or legs(follower.notes) == {"tom": 4, "ida": 2}, "the end of one")
     follower.close()

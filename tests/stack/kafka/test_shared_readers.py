@@ -40,7 +40,7 @@ def values(reader, count):
     return [record.value for record in drain(reader, count)]
 
 
-def test_both_get_new_records_with_their_headers_and_one_can_seek(kafka, topic, readers):
+def test_shared_readers_get_records_with_headers_and_seek_independently(kafka, topic, readers):
     kafka.fill(topic, [b"3"], headers=[("name", b"value")])
     assert [list(drain(reader, 1)[0].headers) for reader in readers] == [[("name", b"value")]] * 2
     readers[0].seek(0, 2)
@@ -49,13 +49,13 @@ def test_both_get_new_records_with_their_headers_and_one_can_seek(kafka, topic, 
 
 
 def test_a_shared_client_that_silently_stops_fetching_is_replaced(kafka, topic, readers, monkeypatch):
-    monkeypatch.setattr(reader_module, "_FIRST_PATIENCE_NS", 10**9)
+    monkeypatch.setattr(reader_module, "_FIRST_TIMEOUT_NS", 10**9)
     readers[0]._consumer._subscription._feed._consumer.pause([TopicPartition(topic, 0)])
     kafka.fill(topic, [b"3"])
     assert [values(reader, 1) for reader in readers] == [[b"3"]] * 2
 
 
-def test_both_notice_a_recreated_topic(kafka, topic, readers):
+def test_both_readers_detect_a_recreated_topic(kafka, topic, readers):
     kafka.delete(topic)
     kafka.create(topic, 1, {})
     kafka.fill(topic, [b"other"])
@@ -68,6 +68,6 @@ def test_a_repeated_read_gets_what_was_just_written_without_a_client_of_its_own(
     with closing(RepeatedReads(kafka.settings, topic)) as reads:
         assert [record.value for record in reads.read("beginning")] == [b"0", b"1", b"2"]
         monkeypatch.delattr(repeated_reads, "read_to_end")
-        monkeypatch.setattr(repeated_reads, "_PATIENCE_S", 60)
+        monkeypatch.setattr(repeated_reads, "_TIMEOUT_S", 60)
         kafka.fill(topic, [b"3"])
         assert [record.value for record in reads.read(3)] == [b"3"]

@@ -118,7 +118,7 @@ class TestTwoServers(LedgerConformance):
 # what else may lie in Redis
 
 
-def test_foreign_content_counts_as_nothing_and_is_written_over(world: RealWorld) -> None:
+def test_invalid_values_are_ignored_and_overwritten(world: RealWorld) -> None:
     ledger = world.ledger("r1")
     admin = world.servers[0].admin()
     writes = (
@@ -154,7 +154,7 @@ def test_every_key_expires(world: RealWorld) -> None:
 # losses
 
 
-def test_flushed_scripts_cost_nothing(world: RealWorld) -> None:
+def test_exchange_works_after_script_flush(world: RealWorld) -> None:
     ledger = world.ledger("r1")
     admin = world.servers[0].admin()
     for clock in range(1, 4):
@@ -167,7 +167,7 @@ def test_flushed_scripts_cost_nothing(world: RealWorld) -> None:
         admin.script_flush()
 
 
-def test_a_server_that_was_killed_is_missed_and_taken_up_again(make_server: MakeServer) -> None:
+def test_killed_server_is_reported_and_used_again_after_a_restart(make_server: MakeServer) -> None:
     server = make_server()
     world = RealWorld(server)
     ledger = world.ledger("r1")
@@ -186,7 +186,7 @@ def test_a_server_that_was_killed_is_missed_and_taken_up_again(make_server: Make
     world.close()
 
 
-def test_a_frozen_server_costs_a_bounded_time_and_is_taken_up_again(make_server: MakeServer) -> None:
+def test_frozen_server_times_out_and_is_used_again_afterwards(make_server: MakeServer) -> None:
     server = make_server()
     world = RealWorld(server)
     ledger = world.ledger("r1", options=RedisOptions())
@@ -209,7 +209,7 @@ def test_a_frozen_server_costs_a_bounded_time_and_is_taken_up_again(make_server:
     world.close()
 
 
-def test_a_server_is_left_alone_for_four_times_as_long_as_its_failure_took(make_server: MakeServer) -> None:
+def test_backoff_is_four_times_the_duration_of_the_failure(make_server: MakeServer) -> None:
     server = make_server()
     seconds = itertools.count(1)  # each look at this clock takes a second: the failure lasts from 1 to 2
     ledger = RedisVoteStore(
@@ -267,7 +267,7 @@ def test_one_of_two_servers_is_enough(make_server: MakeServer, lost: int) -> Non
     world.close()
 
 
-def test_the_lease_is_what_the_first_server_in_order_says(make_server: MakeServer) -> None:
+def test_first_server_in_order_decides_the_lease(make_server: MakeServer) -> None:
     one = make_server()
     two = make_server()
     world = RealWorld(one, two)
@@ -301,7 +301,7 @@ def _as(world: RealWorld, replica: str, user: str) -> RedisVoteStore:
     return world.ledger(replica, options=options)
 
 
-def test_a_voter_has_all_rights_that_voting_needs(guarded: RealWorld) -> None:
+def test_voter_acl_allows_all_voting_operations(guarded: RealWorld) -> None:
     r1 = _as(guarded, "r1", "r1")
     r2 = _as(guarded, "r2", "r2")
     r1.check()
@@ -325,7 +325,7 @@ def test_a_voter_cannot_vote_in_anothers_name(guarded: RealWorld) -> None:
     assert exchange(honest).rows["r2"] == VoterState("r2", "b1", 1, (vote("r2", 1),))
 
 
-def test_a_voter_cannot_reach_what_is_not_its_own(guarded: RealWorld) -> None:
+def test_voter_acl_denies_foreign_writes_and_admin_commands(guarded: RealWorld) -> None:
     exchange(_as(guarded, "r2", "r2"), VoteWrite(0, (vote("r2", 1),), 1))
     user = redis_user(guarded.names, "primary", "r1")
     client = guarded.servers[0].admin(username=user, password="secret-r1")
@@ -355,7 +355,7 @@ def test_a_voter_cannot_reach_what_is_not_its_own(guarded: RealWorld) -> None:
     assert client.mget(target)[0] is not None
 
 
-def test_a_wrong_password_is_said_at_the_start(guarded: RealWorld) -> None:
+def test_wrong_password_is_reported_at_startup(guarded: RealWorld) -> None:
     options = RedisOptions(30.0, redis_user(guarded.names, "primary", "r1"), "wrong-word")
     ledger = guarded.ledger("r1", options=options)
     with pytest.raises(UsageError, match="rejected this user") as refused:

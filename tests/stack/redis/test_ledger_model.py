@@ -212,7 +212,7 @@ MUTANTS = [
 
 
 @pytest.mark.parametrize("mutant", MUTANTS, ids=lambda mutant: f"{mutant[0]}: {' '.join(mutant[1].split())[:40]}")
-def test_a_wrong_script_is_noticed(server: RedisServer, mutant: tuple[str, str, str]) -> None:
+def test_mutated_script_is_detected(server: RedisServer, mutant: tuple[str, str, str]) -> None:
     name, right, wrong = mutant
     scripts = Scripts.load()
     text = getattr(scripts, name).text

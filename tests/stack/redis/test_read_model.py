@@ -116,14 +116,14 @@ def place(store: RedisReadModel) -> tuple[int, int]:
     return (0, 0) if mark is None else (mark.tip.index, mark.offset)
 
 
-def test_it_says_of_every_job_what_the_log_said_last(model: Callable[..., RedisReadModel]) -> None:
+def test_table_holds_the_latest_entry_of_every_job(model: Callable[..., RedisReadModel]) -> None:
     one = writer(model(), MemoryLog(LOG))
     catch_up(one)
     assert held(model()) == wanted(LOG)
     assert place(model())[1] == len(LOG)
 
 
-def test_at_every_moment_it_is_the_log_up_to_its_mark(model: Callable[..., RedisReadModel]) -> None:
+def test_table_always_matches_the_log_up_to_its_checkpoint(model: Callable[..., RedisReadModel]) -> None:
     one = writer(model(), MemoryLog(LOG))
     seen = set()
     while one.behind():
@@ -134,7 +134,7 @@ def test_at_every_moment_it_is_the_log_up_to_its_mark(model: Callable[..., Redis
     assert len(seen) > 10
 
 
-def test_writers_that_take_turns_and_one_that_wakes_up_late_change_nothing(
+def test_alternating_and_stale_writers_keep_the_table_correct(
     model: Callable[..., RedisReadModel],
 ) -> None:
     late = writer(model(), MemoryLog(LOG[:60]), "late")
@@ -154,9 +154,7 @@ def test_writers_that_take_turns_and_one_that_wakes_up_late_change_nothing(
     assert held(model()) == wanted(LOG)
 
 
-def test_an_emptied_store_is_filled_again_without_being_told(
-    server: RedisServer, model: Callable[..., RedisReadModel]
-) -> None:
+def test_flushed_store_is_refilled_automatically(server: RedisServer, model: Callable[..., RedisReadModel]) -> None:
     one = writer(model(), MemoryLog(LOG))
     catch_up(one)
     server.admin().flushall()
@@ -164,9 +162,7 @@ def test_an_emptied_store_is_filled_again_without_being_told(
     assert held(model()) == wanted(LOG)
 
 
-def test_a_store_that_went_back_in_time_is_led_on_from_there(
-    server: RedisServer, model: Callable[..., RedisReadModel]
-) -> None:
+def test_rewound_store_resumes_from_its_checkpoint(server: RedisServer, model: Callable[..., RedisReadModel]) -> None:
     key = NAMES.redis("primary", 0, "jobs")
     half = writer(model(), MemoryLog(LOG[: len(LOG) // 2]))
     catch_up(half)
@@ -181,7 +177,7 @@ def test_a_store_that_went_back_in_time_is_led_on_from_there(
     assert log.polled <= len(LOG) - len(LOG) // 2, "it was read from the beginning"
 
 
-def test_a_server_that_is_away_stops_nothing_and_is_caught_up_with(server: RedisServer) -> None:
+def test_writer_survives_a_server_outage_and_catches_up(server: RedisServer) -> None:
     with RedisServer(server.program) as own:
         store = RedisReadModel(own.url, NAMES, "primary", PATIENT)
         log = MemoryLog(LOG)
@@ -225,7 +221,7 @@ def said(store: RedisReadModel) -> dict[str, Said]:
     return {job: row[0] for job, row in held(store).items()}
 
 
-def test_a_model_begins_with_remembered_jobs_where_the_log_lost_its_first_records(
+def test_table_is_seeded_from_the_state_when_the_log_head_has_expired(
     model: Callable[..., RedisReadModel],
 ) -> None:
     known = Remembering()
@@ -249,7 +245,7 @@ def test_a_model_begins_with_remembered_jobs_where_the_log_lost_its_first_record
     assert known.asked == 2
 
 
-def test_a_beginning_is_left_to_who_writes_it_until_he_stands_still(model: Callable[..., RedisReadModel]) -> None:
+def test_seeding_is_taken_over_only_after_its_writer_stalls(model: Callable[..., RedisReadModel]) -> None:
     known = Remembering()
     first = known.writer(model(), "first")
     while not is_being_begun(model().heads((0,))[0].mark, ""):
@@ -268,7 +264,7 @@ def test_a_beginning_is_left_to_who_writes_it_until_he_stands_still(model: Calla
 
 
 @pytest.mark.parametrize("rubbish", [b"", b"x", b"{}", b'{"build":"b","offset":1,"tip":{}}'])
-def test_a_mark_that_is_none_of_ours_begins_a_new_model(
+def test_invalid_checkpoint_rebuilds_the_table(
     server: RedisServer, model: Callable[..., RedisReadModel], rubbish: bytes
 ) -> None:
     key = NAMES.redis("primary", 0, "jobs")
@@ -305,7 +301,7 @@ def test_a_row_takes_less_than_three_hundred_bytes(server: RedisServer, model: C
 
 
 @pytest.mark.parametrize("reads_votes", [False, True], ids=["released", "current"])
-def test_writer_and_reader_have_the_rights_that_they_need_and_no_others(server: RedisServer, reads_votes: bool) -> None:
+def test_writer_and_reader_acls_grant_only_the_needed_permissions(server: RedisServer, reads_votes: bool) -> None:
     lines = ["user default reset off", *read_model_lines(NAMES, "primary", "one", "two", reads_votes)]
     secrets = {"projector": "one", "reader": "two"}
     with RedisServer(server.program, acl=lines) as own:

@@ -8,7 +8,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 from finality.api.access.session_routes import session_routes
-from finality.api.caller_identity import EVERYBODY, Visitor
+from finality.api.caller_identity import EVERYBODY, Principal
 from finality.api.http.app import build_app
 from finality.api.http.change_stream import Changes
 from finality.api.http.serve import Server
@@ -55,8 +55,8 @@ class MorningPipelineSite(IndexedSite):
     def queue(self, name: str) -> None:
         self.event({"job": key(name, "today"), "name": name, "phase": "PENDING", "at": str(self.today)})
 
-    def visitor(self, headers, cookies) -> Visitor:
-        return Visitor("other", "viewer", frozenset({"other"})) if "x-other" in headers else EVERYBODY
+    def principal(self, headers, cookies) -> Principal:
+        return Principal("other", "viewer", frozenset({"other"})) if "x-other" in headers else EVERYBODY
 
     def app(self):
         changes = Changes()

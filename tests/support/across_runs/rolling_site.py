@@ -126,7 +126,7 @@ def served_rollout(folder):
         consumer = BundleConsumer(
             tenant="default", id="5f1c9a7e", by="w", labels=labels, revision="0a", error="", seen_ms=site.time // 10**6
         )
-        site.notes.say(note_key(CONSUMERS.kind, "default/a"), msgspec.to_builtins(consumer), site.time)
+        site.notes.put_note(note_key(CONSUMERS.kind, "default/a"), msgspec.to_builtins(consumer), site.time)
         noted.take(site.notes, site.time)
         changes.begin("ab", {0: 0})
         given = api_dependencies(
@@ -137,7 +137,7 @@ def served_rollout(folder):
             standing=site.ledger.standing,
             change_rollout=site.give,
         )
-        access = SimpleNamespace(visitor=lambda headers, cookies: EVERYBODY)
+        access = SimpleNamespace(principal=lambda headers, cookies: EVERYBODY)
         app = build_app(given, access, [session_routes(GateCase(is_local=True).gate)])
         with closing(Server(app, Address("127.0.0.1", 0))) as server:
             yield f"http://{server.address}"

@@ -8,7 +8,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 from finality.api.access.session_routes import session_routes
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.http.app import build_app
 from finality.api.http.change_stream import Changes
 from finality.api.http.serve import Server
@@ -29,8 +29,8 @@ class StoredWeek(MorningPipelineSite):
         self.applied = [*(one for one in self.applied if one.name != contract.name), contract]
         return len(self.applied), []
 
-    def visitor(self, headers, cookies) -> Visitor:
-        return Visitor("other", "reader", frozenset({"other"})) if "x-other" in headers else super().visitor({}, {})
+    def principal(self, headers, cookies) -> Principal:
+        return Principal("other", "reader", frozenset({"other"})) if "x-other" in headers else super().principal({}, {})
 
     def app(self):
         changes = Changes()

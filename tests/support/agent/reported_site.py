@@ -55,7 +55,12 @@ class ReportedSite:
         gate = self.access.gate
         changes = Changes()
         changes.begin("ab", {0: 0})
-        known = {"contracts": lambda: self._contracts, "noted": gate.noted, "say": gate.say, "history": self._history}
+        known = {
+            "contracts": lambda: self._contracts,
+            "noted": gate.noted,
+            "say": gate.put_note,
+            "history": self._history,
+        }
         given = api_dependencies(self.jobs, changes, **known)
         admission = Admission(gate, self, RateBuckets({}))
         more = [agent_routes(given, admission, by_root), script_routes(admission, None), session_routes(gate)]

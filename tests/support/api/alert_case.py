@@ -9,7 +9,7 @@ from msgspec import structs
 from finality.features.alerts.problem import Problem
 from finality.features.alerts.service import Alerting
 from finality.settings import AlertOptions, ReceiverOptions
-from support.api.kept_notes import KeptNotes
+from support.api.kept_notes import InMemoryNotes
 from support.waiting import until
 from support.web.alert_receivers import (
     SECRET,
@@ -49,7 +49,7 @@ class AlertCase:
             kind: ReceiverOptions(kind, server.url + PATHS.get(kind, ""), KEYS.get(kind, ""), **options)  # type: ignore[arg-type]
             for kind, server in self.servers.items()
         }
-        self.kept = KeptNotes()
+        self.kept = InMemoryNotes()
         self.alerting = self.begin()
         self._killed: list[Alerting] = []
 

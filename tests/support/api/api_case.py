@@ -12,7 +12,7 @@ import msgspec
 from litestar.testing import TestClient
 
 from finality.api.backend.notes import NoteStore
-from finality.api.caller_identity import EVERYBODY, Visitor
+from finality.api.caller_identity import EVERYBODY, Principal
 from finality.api.http.app import build_app
 from finality.api.http.change_stream import Changes
 from finality.api.http.job_responses import job_of_change
@@ -57,7 +57,7 @@ def api_dependencies(jobs: IndexReader, changes: Changes, **what: Any) -> Given:
         "site": "primary",
         "history": lambda key, partition: (partition, []),
         "verify": lambda partition: {"ok": True, "entries": 1, "difference": None},
-        "sites": lambda patience_s: [],
+        "sites": lambda timeout_s: [],
         "contracts": list,
         "apply": lambda contract: (1, []),
         "drills": list,
@@ -89,7 +89,7 @@ class ApiCase:
         self.records = [msgspec.structs.replace(row, timestamp=FIRST_MS + row.offset * 1000) for row in records]
         self.path = folder / "index.sqlite"
         self.changes = Changes()
-        self.visitors: dict[str, Visitor] = {"": EVERYBODY}
+        self.principals: dict[str, Principal] = {"": EVERYBODY}
         self.log = MemoryLog([])
         views = {0: LogView(self.genesis, 0, HOME)}
         self.follower = LogFollower(IndexWriter(open_tables(self.path, "h")), views, self.log, self._on_changes)
@@ -98,9 +98,9 @@ class ApiCase:
         given = api_dependencies(self.jobs, self.changes, **{"history": self.history, **what})
         self.app = build_app(given, self, more)
 
-    def visitor(self, headers: Mapping[str, str], cookies: Mapping[str, str]) -> Visitor | None:
+    def principal(self, headers: Mapping[str, str], cookies: Mapping[str, str]) -> Principal | None:
         """See `Access`."""
-        return self.visitors.get(headers.get("x-who", ""))
+        return self.principals.get(headers.get("x-who", ""))
 
     def read(self, upto: int | None = None) -> None:
         """Index the first `upto` log records, or all of them."""

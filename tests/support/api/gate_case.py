@@ -12,7 +12,7 @@ from finality.api.access.token_refresher import TokenRefresher
 from finality.api.access.tokens import TOKEN, Grade, Made, Token, make
 from finality.core.errors import DependencyError
 from finality.core.notes import note_key
-from support.api.kept_notes import KeptNotes
+from support.api.kept_notes import InMemoryNotes
 from support.waiting import until
 
 __all__ = ["DAY_NS", "GateCase", "signed_in"]
@@ -25,7 +25,7 @@ class GateCase:
 
     def __init__(self, issuer: Believed | None = None, is_local: bool = False) -> None:
         self.now = 1_000 * DAY_NS
-        self.kept = KeptNotes()
+        self.kept = InMemoryNotes()
         self.keeper = TokenRefresher(self.kept, self)
         self.gate = Gate(self.keeper, issuer, self, is_local)
 
@@ -42,13 +42,13 @@ class GateCase:
         made = make()
         seen = None if tenants is None else tuple(tenants)
         token = Token(made.hash, f"{role} of {seen}", role, seen, str(self.now), str(ends))
-        self.kept.notes.say(note_key(TOKEN, made.id), msgspec.to_builtins(token), self.now, ends)
+        self.kept.notes.put_note(note_key(TOKEN, made.id), msgspec.to_builtins(token), self.now, ends)
         self.keeper.step()
         return made
 
     def remove(self, made: Made) -> None:
         """Revoke a token, as an administrator would."""
-        self.kept.notes.say(note_key(TOKEN, made.id), None, self.now)
+        self.kept.notes.put_note(note_key(TOKEN, made.id), None, self.now)
         self.keeper.step()
 
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from finality.core.errors import DependencyError
 from finality.core.notes import Notes
 
-__all__ = ["KeptNotes"]
+__all__ = ["InMemoryNotes"]
 
 
-class KeptNotes:
+class InMemoryNotes:
     """Notes with a single writer. trouble: the error that writes fail with, or "" if they succeed."""
 
     def __init__(self) -> None:
@@ -26,9 +26,9 @@ class KeptNotes:
     def close(self) -> None:
         """Do nothing, because there is no connection."""
 
-    def read_again(self, now: int) -> KeptNotes:
+    def read_again(self, now: int) -> InMemoryNotes:
         """The notes that a new process would read from the records written here."""
-        other = KeptNotes()
+        other = InMemoryNotes()
         for key, value in self.notes.lacking("elsewhere", now).items():
             other.notes.read("here", key, value)
         return other

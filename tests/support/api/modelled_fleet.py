@@ -38,7 +38,7 @@ class FleetSnapshot(NamedTuple):
     second: int
     busy: int
     waiting: int
-    there: int
+    observed: int
     coming: int
     met: int
     missed: int
@@ -77,7 +77,7 @@ def day_of_jobs(number: int) -> Day:
 
 def simulate_day(day: Day, rule: Rule, slack: int) -> Result:
     """Simulate one day under one scaling rule."""
-    there = 1
+    observed = 1
     coming = deque[int]()
     running = list[tuple[int, int, int]]()
     line = deque[tuple[int, int]]()
@@ -88,7 +88,7 @@ def simulate_day(day: Day, rule: Rule, slack: int) -> Result:
     for second in range(DAY_S):
         while coming and coming[0] <= second:
             coming.popleft()
-            there += 1
+            observed += 1
         while running and running[0][0] <= second:
             _, arrived, takes = heapq.heappop(running)
             is_met = second <= arrived + takes + slack
@@ -97,23 +97,23 @@ def simulate_day(day: Day, rule: Rule, slack: int) -> Result:
             ended.append((second, is_met))
         while jobs and jobs[0][0] <= second:
             line.append(jobs.popleft())
-        while line and len(running) < there:
+        while line and len(running) < observed:
             arrived, takes = line.popleft()
             heapq.heappush(running, (second + takes, arrived, takes))
         while ended and ended[0][0] <= second - 120:
             ended.popleft()
-        spent += max(there, len(running)) + len(coming)
+        spent += max(observed, len(running)) + len(coming)
         good = sum(is_met for _, is_met in ended)
-        wanted = rule(FleetSnapshot(second, len(running), len(line), there, len(coming), good, len(ended) - good))
+        wanted = rule(FleetSnapshot(second, len(running), len(line), observed, len(coming), good, len(ended) - good))
         if wanted is not None:
-            more = min(max(wanted, 1), MAX_WORKERS) - there - len(coming)
+            more = min(max(wanted, 1), MAX_WORKERS) - observed - len(coming)
             coming.extend([second + STARTUP_S] * more)
             while more < 0 and coming:
                 coming.pop()
                 more += 1
-            there = max(there + min(more, 0), 0)
+            observed = max(observed + min(more, 0), 0)
         if not second % 60:
-            sizes.append(there)
+            sizes.append(observed)
     return Result(100 * missed / max(met + missed, 1), spent / 3600, sizes)
 
 
@@ -122,7 +122,7 @@ def by_contracts() -> Rule:
     governor = Governor(Limits(most=MAX_WORKERS, comes_s=STARTUP_S), 1)
 
     def rule(now: FleetSnapshot) -> int | None:
-        seen = Seen(now.busy, now.waiting, Achieved(now.met, now.missed), now.there, 0.3)
+        seen = Seen(now.busy, now.waiting, Achieved(now.met, now.missed), now.observed, 0.3)
         decision = governor.step(float(now.second), seen)
         return decision.after if decision is not None else None
 
@@ -136,7 +136,7 @@ def _autoscaler(wanted: Callable[[FleetSnapshot], float]) -> Rule:
     def rule(now: FleetSnapshot) -> int | None:
         if now.second % 15:
             return None
-        have = now.there + now.coming
+        have = now.observed + now.coming
         size = ceil(wanted(now))
         if have and abs(size / have - 1) <= 0.1:
             size = have
@@ -150,7 +150,7 @@ def _autoscaler(wanted: Callable[[FleetSnapshot], float]) -> Rule:
 
 def by_cpu(share: float) -> Rule:
     """Scale to a target utilization of `share`. Starting workers count as being as busy as the others."""
-    return _autoscaler(lambda now: (now.there + now.coming) * min(1.0, now.busy / max(now.there, 1)) / share)
+    return _autoscaler(lambda now: (now.observed + now.coming) * min(1.0, now.busy / max(now.observed, 1)) / share)
 
 
 def by_lag(each: float) -> Rule:

@@ -44,7 +44,7 @@ def _notify(jobs, gate):
             problems.step()
             alerts.run(10_000, 5_000)
     for key, value in alerts.kept.notes.lacking("api", gate.now).items():
-        gate.gate.say(*key.decode().split("/", 1), json.loads(value)["says"])
+        gate.gate.put_note(*key.decode().split("/", 1), json.loads(value)["says"])
 
 
 @contextmanager
@@ -53,7 +53,7 @@ def served_open_incident(folder):
     gate = GateCase(is_local=True)
     gate.now = time.time_ns()
     routes = [session_routes(gate.gate), alert_routes(gate.gate, gate.gate.noted.listing, gate.gate)]
-    given = {"sites": lambda patience_s: [SITE], "noted": gate.gate.noted}
+    given = {"sites": lambda timeout_s: [SITE], "noted": gate.gate.noted}
     with current_fold():
         case = ApiCase(folder, _events(gate.now), 1, routes, CONTRACT | {"spec": SPEC}, **given)
     with closing(case):

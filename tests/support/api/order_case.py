@@ -15,7 +15,7 @@ from finality.features.actions.request_store import Memory
 from finality.features.actions.targets import ExecutionContext, Result, carry_out
 from finality.runtime.service_log import ServiceLog, plain_lines
 from finality.settings import ActionOptions
-from support.api.kept_notes import KeptNotes
+from support.api.kept_notes import InMemoryNotes
 from support.waiting import until
 
 __all__ = ["ExecutorCase", "Killed", "Topic", "action_of", "enqueue_request"]
@@ -74,8 +74,8 @@ class _Member:
 class ExecutorCase:
     """A harness for executors with a fake clock.
 
-    now: ns UTC, which the test advances. told: each result of an action request that was reported to the log, including
-    duplicates. lines: the service's log output.
+    now: ns UTC, which the test advances. results: each result of an action request that was reported to the log,
+    including duplicates. lines: the service's log output.
     """
 
     def __init__(self, *actions: Action, **options: Any) -> None:
@@ -83,8 +83,8 @@ class ExecutorCase:
         self.actions = {(action.metadata.tenant, action.metadata.name): action for action in actions}
         self.options = ActionOptions(**options)
         self.topic = Topic()
-        self.notes = KeptNotes()
-        self.told: list[tuple[str, bool]] = []
+        self.notes = InMemoryNotes()
+        self.results: list[tuple[str, bool]] = []
         self.lines: list[str] = []
         self.log = ServiceLog(plain_lines(self.lines.append), lambda: self.now / 1e9)
         self.leads = True
@@ -105,7 +105,7 @@ class ExecutorCase:
 
     def tell(self, orders: Mapping[str, bool], jobs: Mapping[str, str]) -> None:
         """See `Answers`."""
-        self.told += orders.items()
+        self.results += orders.items()
 
     def begin(self, **more: Any) -> Executor:
         """Create an executor whose only state is the topic, the group's offset and the notes."""
@@ -132,7 +132,11 @@ class ExecutorCase:
 
     def run(self, executor: Executor, count: int) -> None:
         """Step the executor until it has reported `count` results. Raises `Killed`."""
-        until(lambda: len(self.told) >= count, lambda: f"{count} orders; told was {self.told}", executor.step)
+        until(
+            lambda: len(self.results) >= count,
+            lambda: f"{count} orders; the results were {self.results}",
+            executor.step,
+        )
 
     def close(self) -> None:
         for executor in self._all:

@@ -65,7 +65,7 @@ def _open_alerts(gate: GateCase) -> None:
         alert = StoredAlert("default", contract, "VIOLATED", series=series)
         for number in range(jobs):
             alert.add(Problem("VIOLATED", "default", contract, f"default/a/b/c/{number}", {}, {}, gate.now), now, 1)
-        gate.gate.say(ALERT, contract, msgspec.to_builtins(alert))
+        gate.gate.put_note(ALERT, contract, msgspec.to_builtins(alert))
 
 
 @contextmanager
@@ -82,7 +82,7 @@ def served_series(folder: Path, port: int = 0) -> Iterator[str]:
     receivers = {"on-call": ReceiverOptions(kind="slack", url="http://127.0.0.1:9/slack")}
     given["context"] = lambda: Context(sites={}, alerts=AlertOptions(receivers=receivers))
     with current_fold():
-        case = ApiCase(folder, events, 1, routes, CONTRACT, sites=lambda patience_s: [SITE], **given)
+        case = ApiCase(folder, events, 1, routes, CONTRACT, sites=lambda timeout_s: [SITE], **given)
     with closing(case):
         known = case.entries()
         case.entries = lambda: known  # type: ignore[method-assign]

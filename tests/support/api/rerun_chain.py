@@ -47,8 +47,8 @@ class RerunChain:
         pending = Approval(self.gate.now // 10**6 + 1_800_000)
         self.request = self._note(Done(WAITING, "rerun-job", 1, "awaiting approval", 0, approval=pending))
         known = KnownActions({"acme": {"rerun-job": KnownAction(1_800)}})
-        self.gate.gate.say(ACTIONS.kind, LOADED, msgspec.to_builtins(known))
-        given = {"noted": self.gate.gate.noted, "say": self.gate.gate.say, "rerun": self.asked.append}
+        self.gate.gate.put_note(ACTIONS.kind, LOADED, msgspec.to_builtins(known))
+        given = {"noted": self.gate.gate.noted, "say": self.gate.gate.put_note, "rerun": self.asked.append}
         with current_fold():
             self.case = ApiCase(folder, map(encoded_event, self._events), 1, (), _DOCUMENT, **given)
         self.case.read()
@@ -71,7 +71,9 @@ class RerunChain:
         """Let the backoff pass, and record the request that follows."""
         self._send(Event(job="other/s/i/run/clock", at=str(self._at), phase="RUNNING"))
         ident: str = [entry["id"] for entry in self._part.entries if entry["kind"] == "command"][-1]
-        self.gate.gate.say(ORDER, ident, msgspec.to_builtins(msgspec.structs.replace(done, begun=self._at // 10**6)))
+        self.gate.gate.put_note(
+            ORDER, ident, msgspec.to_builtins(msgspec.structs.replace(done, begun=self._at // 10**6))
+        )
         return ident
 
     def answers(self) -> dict[str, Any]:

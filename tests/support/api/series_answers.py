@@ -7,7 +7,7 @@ from typing import Any
 
 from finality.api.documents import Job, JobPage, Limit, Series, SeriesDay, SeriesDetail, SeriesPage, SeriesRun
 from finality.core.job_key import parse_job_key
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.series_table import STATUS_OF, STATUSES
 
 __all__ = ["NIGHT", "REQUIRED", "job", "series_answers"]
@@ -30,7 +30,7 @@ def job(key: str, outcome: str = "", unmet: Iterable[str] = (), **other: Any) ->
         "display_name": group or parts.id,
         "phase": {"SATISFIED": "SUCCEEDED", "": "RUNNING"}.get(outcome, "FAILED"),
         "outcome": outcome,
-        "state": "overdue" if other.get("due") else Run("", outcome=outcome).state,
+        "state": "overdue" if other.get("due") else StoredRun("", outcome=outcome).state,
         "contract": "nightly-models",
         "delta": dict.fromkeys(unmet, "UNMET"),
         "expected": {name: REQUIRED.get(name, "<= 6h") for name in unmet},

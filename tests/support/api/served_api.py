@@ -12,7 +12,7 @@ from pathlib import Path
 from threading import Thread
 from typing import Any, TypeVar
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.http.serve import Server
 from finality.lab.stack.tcp_ports import choose_ports
 from finality.runtime.telemetry.http_endpoints import Address
@@ -39,15 +39,15 @@ class ServedApi(ApiCase):
     ) -> None:
         self.epoch = epoch
         self.asked: list[str] = []  # the Authorization header of each request
-        super().__init__(folder, events, 1, contract=contract, site=site, sites=lambda patience_s: [self._status(site)])
+        super().__init__(folder, events, 1, contract=contract, site=site, sites=lambda timeout_s: [self._status(site)])
         self.port = port or choose_ports(1)[0]  # No outgoing connection can take this port while the server is stopped.
         self._server: Server | None = None
         self.start()
 
-    def visitor(self, headers: Mapping[str, str], cookies: Mapping[str, str]) -> Visitor | None:
+    def principal(self, headers: Mapping[str, str], cookies: Mapping[str, str]) -> Principal | None:
         """See `Access`."""
         self.asked.append(headers.get("authorization", ""))
-        return super().visitor(headers, cookies) if self.asked[-1] == f"Bearer {TOKEN}" else None
+        return super().principal(headers, cookies) if self.asked[-1] == f"Bearer {TOKEN}" else None
 
     @property
     def url(self) -> str:

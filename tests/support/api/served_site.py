@@ -58,16 +58,16 @@ class ServedSite:
         """Start the validator, and wait until it alerts on new outcomes."""
         validator = self.run("validator", "--listen", "127.0.0.1:0", "--log-format", "json")
         self.services.append(validator)
-        until(lambda: "alerts_begin" in validator.said, lambda: f"the beginning of {validator}")
+        until(lambda: "alerts_begin" in validator.output, lambda: f"the beginning of {validator}")
 
     def serve(self) -> tuple[Running, str]:
         """Start the API on a free port. Return its process and its URL."""
         files = ("--index", str(self.folder / "index"), "--drills", str(self.folder / "reports"))
         api = self.run("api", "--listen", "127.0.0.1:0", *files, "--log-format", "json")
-        found = until(lambda: re.search(r'"address": "(http://[^"]+)"', api.said), lambda: f"the address of {api}")
+        found = until(lambda: re.search(r'"address": "(http://[^"]+)"', api.output), lambda: f"the address of {api}")
         return api, found[1]
 
-    def ask(self, path: str, method: str = "GET", body: Any = None) -> Any:
+    def request(self, path: str, method: str = "GET", body: Any = None) -> Any:
         """Send a request and return the JSON response, or None while the API responds with 503."""
         data = None if body is None else json.dumps(body).encode()
         headers = {"Content-Type": "application/json"} | (
@@ -88,7 +88,7 @@ class ServedSite:
         until(lambda: self.outcomes() == EXPECTED_OUTCOMES, lambda: f"the truth; there is {self.outcomes()}")
 
     def outcomes(self) -> dict[str, str]:
-        jobs = self.ask("jobs")
+        jobs = self.request("jobs")
         return {job["key"]: job["outcome"] for job in jobs["jobs"]} if jobs else {}
 
     def close(self) -> None:

@@ -11,7 +11,7 @@ import msgspec
 
 from finality.core.contracts.contract import Contract
 from finality.index.packed_entries import unpack
-from finality.index.runs import decode_run
+from finality.index.run_merging import decode_run
 from finality.index.tables import connect, open_tables
 from finality.index.write_index import Change, IndexWriter
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 
 from finality.core.records import Record
 from finality.site.open_site import OpenSite
-from finality.verify import Finding, LogReport
+from finality.verify import CheckFailure, LogReport
 from finality.verify.refold import Refold
 
 __all__ = ["Verdict", "count_entries"]
@@ -24,7 +24,7 @@ def count_entries(site: OpenSite, partition: int, records: Iterable[Record]) -> 
 class Verdict:
     """The checkers' results for a case."""
 
-    def __init__(self, findings: list[Finding], logs: list[LogReport], dropped: Counter[str]) -> None:
+    def __init__(self, findings: list[CheckFailure], logs: list[LogReport], dropped: Counter[str]) -> None:
         self.findings = findings
         self.logs = logs
         self.dropped = dropped  # input records that the fold drops, by reason

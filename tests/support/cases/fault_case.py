@@ -32,7 +32,7 @@ from finality.runtime.build import state_sink_of
 from finality.settings import load_context
 from finality.site.open_site import OpenSite, open_site
 from finality.site.voter_keys import make_key, public_key
-from finality.verify import Finding, LogReport, check_log, check_outcomes, check_sent, said_of_jobs
+from finality.verify import CheckFailure, LogReport, check_log, check_outcomes, check_sent, said_of_jobs
 from support.cases.case_verdict import Verdict, count_entries
 from support.cases.log_watch import LogWatcher
 from support.cases.partition_reader import PartitionReader
@@ -247,10 +247,10 @@ class Case:
 
     # -- waiting and judging ------------------------------------------------------------------
 
-    def await_outcomes(self, work: Workload, load: Load | None = None, patience_s: float = 90.0) -> None:
+    def await_outcomes(self, work: Workload, load: Load | None = None, timeout_s: float = 90.0) -> None:
         """Send the load, and wait until the certified log has the expected outcome for every job."""
 
-        def missing() -> list[Finding]:
+        def missing() -> list[CheckFailure]:
             self.watch.read()
             return check_outcomes(work.outcomes, self.watch.latest_outcomes)
 
@@ -264,7 +264,7 @@ class Case:
                 load.step()
                 load.step()  # The cost of a load depends on its batches, and hardly on their size.
 
-        until(lambda: (load is None or load.is_done) and not missing(), describe, meanwhile, patience_s)
+        until(lambda: (load is None or load.is_done) and not missing(), describe, meanwhile, timeout_s)
 
     def await_index(self, partition: int, index: int) -> None:
         """Read the certified log up to an index, for example before those records are deleted."""
@@ -360,7 +360,7 @@ class Case:
         home = self.site.home
         return inputs, [check_log(genesis, one, home, inputs[one], self.records("log", one)) for one in inputs]
 
-    def _unread(self, work: Workload) -> list[Finding]:
+    def _unread(self, work: Workload) -> list[CheckFailure]:
         """The last rows may change no outcome. One input partition may be ahead of another, which looks like a hole."""
         inputs = {partition: self.records("input", partition) for partition in range(self.site.genesis.partitions)}
         return [row for row in check_sent(self._sent(work), inputs)[0] if row.name in ("BEHIND", "LOST")]

@@ -48,7 +48,7 @@ class Running:
         return self._process.poll()
 
     @property
-    def said(self) -> str:
+    def output(self) -> str:
         """The output of the process so far."""
         return self.log.read_text(errors="replace")
 
@@ -57,13 +57,13 @@ class Running:
 
         def found() -> bool:
             code = self.code  # Read this first: the process may print the line and exit between the two reads.
-            has_line = any(row.startswith(line) for row in self.said.splitlines())
+            has_line = any(row.startswith(line) for row in self.output.splitlines())
             assert has_line or code is None, f"{self} ended with {code}"
             return has_line
 
         until(found, lambda: f"{line!r} of {self}", meanwhile)
 
-    def ends(self, code: int, meanwhile: Callable[[], object] = lambda: None) -> None:
+    def assert_exits(self, code: int, meanwhile: Callable[[], object] = lambda: None) -> None:
         """Wait until the process exits, and assert its exit code."""
         until(lambda: self.code is not None, lambda: f"the end of {self}", meanwhile)
         assert self.code == code, f"{self} ended with {self.code}"
@@ -97,7 +97,7 @@ class Running:
             raise AssertionError(f"{self} did not end within 30 s of SIGTERM") from None
 
     def __str__(self) -> str:
-        return f"{self.name} (its last words: {self.said[-600:]!r})"
+        return f"{self.name} (its last words: {self.output[-600:]!r})"
 
 
 def launch(log: Path, service: str, config: Path, *words: str) -> Running:

@@ -21,7 +21,7 @@ from finality.kafka.load_state import recover
 from finality.lab.stack import Stack
 from finality.settings import load_context
 from finality.site.open_site import OpenSite, open_site
-from finality.verify import CopyReport, Finding, check_copy, check_log, check_outcomes, check_sent, said_of_jobs
+from finality.verify import CheckFailure, CopyReport, check_copy, check_log, check_outcomes, check_sent, said_of_jobs
 from support.cases.fault_case import Case
 from support.cases.partition_reader import PartitionReader
 from support.cases.running import Running
@@ -110,7 +110,7 @@ class SiteCase(Case):
         outcome. The certified log must equal an independent refold of the site's input.
         """
 
-        def found() -> list[Finding]:
+        def found() -> list[CheckFailure]:
             partitions = range(site.genesis.partitions)
             # Read the log first, so that the input it depends on is already there.
             logs = {one: self.site_records(site, "log", one) for one in partitions}
@@ -124,7 +124,7 @@ class SiteCase(Case):
 
         until(lambda: not found(), lambda: f"everything at {site.name}: {found()[:3]}; {self._services[-1]}")
 
-    def differences(self) -> list[Finding]:
+    def differences(self) -> list[CheckFailure]:
         """The differences between the standby and the primary."""
         partitions = range(self.site.genesis.partitions)
         return [found for p in partitions for kind in KINDS for found in self.compare(kind, p).findings]

@@ -34,8 +34,8 @@ class Voters:
         passwords = here.folder / "voters.txt"
         passwords.write_text("".join(f"{name} {secret}\n" for name, secret in secrets.items()))
         users = here.finality("setup", "redis-users", str(passwords))
-        users.ends(0)
-        self.redis = RedisServer(flavours()["valkey"], acl=users.said.splitlines())
+        users.assert_exits(0)
+        self.redis = RedisServer(flavours()["valkey"], acl=users.output.splitlines())
         self.running: dict[str, Running] = {}
         self._secrets = secrets
 

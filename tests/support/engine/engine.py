@@ -120,12 +120,12 @@ def running_engine() -> Iterator[Engine]:
         return Engine(folder, config, int(children.read_text()))
 
     try:
-        until(answers, lambda: f"the engine: {log.read_text()[-2000:]}", patience_s=START_STOP_TIMEOUT_S)
+        until(answers, lambda: f"the engine: {log.read_text()[-2000:]}", timeout_s=START_STOP_TIMEOUT_S)
         yield engine()
     finally:
         process.kill()
         process.wait()
-        until(lambda: _try_remove(folder), f"the end of {folder}", patience_s=START_STOP_TIMEOUT_S)
+        until(lambda: _try_remove(folder), f"the end of {folder}", timeout_s=START_STOP_TIMEOUT_S)
 
 
 def _raise_cpu_weight(name: str) -> None:

@@ -59,18 +59,18 @@ class Project:
         """Start a service, or recreate it if its image or settings have changed, and wait until it is healthy."""
         self.compose(f"up --detach --wait --no-deps {service}")
 
-    def ask(self, *words: object) -> CommandResult:
+    def finality(self, *words: object) -> CommandResult:
         """Run a `finality` command on the host."""
         return finality("--config", self.config, *words, folder=ROOT, through=self.engine.inside)
 
     def do(self, *words: object) -> None:
         """Run a `finality` command on the host, and assert that it succeeds."""
-        done = self.ask(*words)
+        done = self.finality(*words)
         assert done.code == 0, (words, done)
 
     def jobs(self, site: str) -> Outcomes:
         """Phase and outcome of every job at a site."""
-        done = self.ask("jobs", "list", "--site", site, "--limit", "0", "--json")
+        done = self.finality("jobs", "list", "--site", site, "--limit", "0", "--json")
         assert done.code == 0, done
         return {row["key"]: (row["phase"], row["outcome"]) for row in done.document["jobs"]}
 
@@ -99,7 +99,7 @@ class Project:
         until(condition, what, lambda: time.sleep(2), TIMEOUT_S)
 
     def _is_published(self) -> bool:
-        (site,) = self.ask("site", "status", "--site", "primary", "--json").document["sites"]
+        (site,) = self.finality("site", "status", "--site", "primary", "--json").document["sites"]
         rows = site["partitions"]
         return bool(rows) and all(row["position"] == row["input"] for row in rows)
 
@@ -113,7 +113,7 @@ class Project:
         return [json.loads(line) for line in self.compose("ps -a --format json").splitlines()]
 
     def _is_copied(self) -> bool:
-        done = self.ask("verify", "--against", "dr", "--json")
+        done = self.finality("verify", "--against", "dr", "--json")
         assert done.code == 0, done
         return not any(row["behind"] for row in done.document["partitions"])
 

@@ -11,7 +11,7 @@ from finality.core.log.genesis import Genesis, Parameters, Voters, encode_genesi
 from finality.core.quorum.replica import Replica
 from finality.core.records import BLOCK, EVENT, GENESIS, KIND, LEADER, SOURCE, Coordinate, Record, SourceMark
 from finality.core.records import encode_source as encode
-from finality.verify import Finding, check_log
+from finality.verify import CheckFailure, check_log
 from support.cases.workload import Workload, borg_rows
 
 __all__ = ["GENESIS_VALUE", "HOME", "TOPIC", "History"]
@@ -68,5 +68,5 @@ class History:
             append(encode_log_record(block), BLOCK)
         return log
 
-    def check(self, log: list[Record]) -> list[Finding]:
+    def check(self, log: list[Record]) -> list[CheckFailure]:
         return check_log(GENESIS_VALUE, 0, HOME, self.input, log).findings

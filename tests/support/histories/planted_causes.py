@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from random import Random
 
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = ["PLANTED", "SECOND", "START", "planted_runs"]
 
@@ -20,7 +20,7 @@ PLANTED = {
 _MESSAGES = ("exit code 1", "connection to db-{} timed out", "row {} is not valid")
 
 
-def planted_runs(kind: str, seed: int, runs: int = 600) -> Iterator[Run]:
+def planted_runs(kind: str, seed: int, runs: int = 600) -> Iterator[StoredRun]:
     """One run a minute in eight series, which miss at rates from 2% to 9%.
 
     kind: a key of `PLANTED`, "none", or "bad series". In "confounded" and "bad series", one series misses half of its
@@ -45,7 +45,7 @@ def planted_runs(kind: str, seed: int, runs: int = 600) -> Iterator[Run]:
             rate = 0.7 if kind == "midway" else 0.6 + 0.3 * is_bad
         has_failed = dice.random() < rate
         start = START + 60 * SECOND * number
-        yield Run(
+        yield StoredRun(
             kind="outcome",
             job=f"acme/canonical/prod/run/{number}",
             contract=("nightly", "v1"),

@@ -87,8 +87,8 @@ class LoadedApi:
 
     monotonic_ns = wall_ns
 
-    def visitor(self):
-        return self.gate.visitor({"authorization": f"Bearer {self.token.text}"}, {})
+    def principal(self):
+        return self.gate.principal({"authorization": f"Bearer {self.token.text}"}, {})
 
     def serve(self):
         """Write and read once as each of an agent, an operator, the executor and the validator."""
@@ -97,17 +97,17 @@ class LoadedApi:
         notes = self.gate.notes.records
         ident = str(self.now)
         now = self.now
-        NODES.put(notes, "n", NodeReport(node="n", at=now // 10**6), now, via=gate.say)
-        INTERVENTIONS.put(notes, ident, Interventions(ident, "n", ()), now, via=gate.say)
+        NODES.put(notes, "n", NodeReport(node="n", at=now // 10**6), now, via=gate.put_note)
+        INTERVENTIONS.put(notes, ident, Interventions(ident, "n", ()), now, via=gate.put_note)
         SILENCES.put(
-            notes, ident, Silence("acme", "*", "disks", "ann", 1, now // 10**6 + 1), now, by="ann", via=gate.say
+            notes, ident, Silence("acme", "*", "disks", "ann", 1, now // 10**6 + 1), now, by="ann", via=gate.put_note
         )
         gate.sign_out(gate.sign_in(self.token.text).text)
         ORDERS.put(self.other.notes, ident, Done(ident, "rerun", 1, "done", 1), now)
         ALERTS.put(self.other.notes, ident, StoredAlert("acme", ident, "FAILED", turn=1), now)
         self.other.settle(1)
         self.keeper.step()
-        assert self.visitor().name == "ann"
+        assert self.principal().name == "ann"
         assert len(gate.noted.orders(ident)) == 1
         assert gate.noted.listing.probe("acme", ident) == ""
         assert INTERVENTIONS.get(self.other.notes, ident, now)

@@ -15,7 +15,7 @@ from random import Random
 from typing import NamedTuple
 
 from finality.features.placement.engine import Engine
-from finality.features.placement.node_performance import Run
+from finality.features.placement.node_performance import NodeRun
 from finality.features.placement.nodes import Use, node_of
 from finality.features.placement.request import Request
 from finality.settings.placement_table import PlacementOptions
@@ -131,7 +131,7 @@ class _Placer:
         self._engine.withdraw(f"{task.sla}/{task.name}")
         self._ended.append((now, task.sla, missed))
         if node:
-            self._engine.evidence.add(task.sla, task.job, "", Run(task.name, node, now, missed))
+            self._engine.evidence.add(task.sla, task.job, "", NodeRun(task.name, node, now, missed))
 
     def waits(self, task, now):
         self._engine.sharing.waits(f"{task.sla}/{task.name}", task.sla, task.cpu, task.at, now + 60)

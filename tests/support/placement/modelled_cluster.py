@@ -7,7 +7,7 @@ from itertools import count
 import msgspec
 
 from finality.features.placement.engine import Engine
-from finality.features.placement.node_performance import Run
+from finality.features.placement.node_performance import NodeRun
 from finality.features.placement.nodes import Use, node_of
 from finality.features.placement.policy import PolicySpec, policy_of
 from finality.features.placement.request import Request
@@ -48,4 +48,6 @@ class ModelledCluster:
     def ran(self, node, times=1, missed=False, series="s", **measured):
         for _ in range(times):
             self.now += 1
-            self.engine.evidence.add("t", series, "", Run(f"job {next(self._ids)}", node, self.now, missed, **measured))
+            self.engine.evidence.add(
+                "t", series, "", NodeRun(f"job {next(self._ids)}", node, self.now, missed, **measured)
+            )

@@ -11,7 +11,7 @@ from finality.api.placement.placer_client import PlacerLink
 from finality.core.errors import Failed
 from finality.features.placement.claim_documents import ClaimAsked
 from finality.features.placement.decision_documents import STATUS, iso_time
-from finality.features.placement.node_performance import Run
+from finality.features.placement.node_performance import NodeRun
 from finality.features.placement.nodes import Use, node_of
 from finality.features.placer.claim_handler import ClaimsFront
 from finality.features.placer.extender import Extender
@@ -57,7 +57,7 @@ def served_placer(say, job=""):
         labels = {"finality.dev/delay-ms": "30"}
         desk.engine.book.set_node(node_of("default", f"node-{number}", "ab"[number % 2], Use(8_000, 32 << 30), labels))
     for number in range(3):
-        desk.engine.evidence.add("shop", "checkout", "", Run(f"{number}", "node-4", time.time(), True))
+        desk.engine.evidence.add("shop", "checkout", "", NodeRun(f"{number}", "node-4", time.time(), True))
     with serving(desk) as server:
         for tenant, ident, cpu in [
             *(("lab", f"train-{n}", 6) for n in range(4)),

@@ -97,7 +97,7 @@ def await_truth(case: Case, source: str, truth: dict[str, str]) -> None:
         wrong = differing()
         return f"{len(wrong)} of {len(truth)} jobs of {source}, such as {list(wrong.items())[:5]} (truth, found)"
 
-    until(is_reached, describe, patience_s=TIMEOUT_S)
+    until(is_reached, describe, timeout_s=TIMEOUT_S)
 
 
 def table_status(wording: str) -> str:

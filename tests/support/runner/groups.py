@@ -160,6 +160,7 @@ class GroupRunner:
         self._root = root
         self._at_once = at_once
         self._folder = folder
+        self._folder.mkdir(parents=True, exist_ok=True)
         self._times = Path(os.environ.get(timing.VARIABLE) or folder).absolute() / f"run-{time.time_ns()}"
         self._times.mkdir(parents=True)
         self._first: list[GroupResult] = []

@@ -66,7 +66,8 @@ class ReleaseCheck(Listener):
 
     def run(self, parts: Sequence[Group], at_once: int) -> None:
         """Run these parts, and record their results."""
-        self._logs, self._left = self._folder / datetime.now(UTC).strftime("%Y%m%d-%H%M%S-%f"), len(parts)
+        self._logs = self._folder / datetime.now(UTC).strftime("%Y%m%d-%H%M%S-%f")
+        self._left = len(parts)
         print(f"Running {len(parts)} of {len(self._parts)} parts. Their logs are in {self._logs}.", flush=True)
         GroupRunner(self._root, self._logs, at_once, self).all(parts)
 

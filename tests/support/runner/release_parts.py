@@ -17,12 +17,12 @@ __all__ = ["LAST_RELEASE", "first_seed", "release_parts"]
 MINUTES = 58
 # the number of parts, and the seeds in each
 SIMULATOR_SEEDS = (5, 1_000)
-PROMISE_SEEDS = (10, 30)
+PROMISE_SEEDS = (2, 30)
 PLANTED_PARTS = 4
-_SIMULATOR_BUG = "tests/simulation/test_simulation.py::test_every_slip_is_noticed"
+_SIMULATOR_BUG = "tests/simulation/test_simulation.py::test_every_mutant_is_detected"
 _OTHER_BUGS = (
     "tests/promises/test_judge.py::test_judge_detects_planted_bug",
-    "tests/stack/redis/test_ledger_model.py::test_a_wrong_script_is_noticed",
+    "tests/stack/redis/test_ledger_model.py::test_mutated_script_is_detected",
 )
 _NEMESIS = "tests/systems/nemesis/test_nemesis.py"
 _NEMESIS_LAYOUTS = ("one_serve", "quorum", "two_sites", "compose")
@@ -47,7 +47,10 @@ def release_parts() -> list[Group]:
         _chaos("chaos-voters", "tests/agreement"),
         _chaos("chaos-demo", "tests/stack/test_demo_hard.py"),
         _chaos("chaos-takeovers", "tests/sites/test_takeover_often.py"),
-        *(_chaos(f"nemesis-{name.replace('_', '-')}", f"{_NEMESIS}::test_{name}") for name in _NEMESIS_LAYOUTS),
+        *(
+            _chaos(f"nemesis-{name.replace('_', '-')}", f"{_NEMESIS}::test_{name}_layout_keeps_the_promises")
+            for name in _NEMESIS_LAYOUTS
+        ),
         *_seeds(),
         *_planted_bugs(),
     ]

@@ -53,7 +53,7 @@ class AirflowHome:
             "AIRFLOW__WORKERS__EXECUTION_API_TIMEOUT": "120",  # The first request to a new API is slow.
             **more,
         }
-        self.ends(self.run("db", "migrate"), 0)
+        self.assert_exits(self.run("db", "migrate"), 0)
 
     def run(self, *words: str) -> Running:
         """Start one of its commands."""
@@ -61,9 +61,9 @@ class AirflowHome:
         self.running.append(Running(" ".join(words), ["airflow", *words], log, self.folder, self._variables))
         return self.running[-1]
 
-    def ends(self, running: Running, code: int) -> None:
+    def assert_exits(self, running: Running, code: int) -> None:
         """Wait until a command exits, and assert its exit code."""
-        until(lambda: running.code is not None, lambda: f"the end of {running}", patience_s=TIMEOUT_S)
+        until(lambda: running.code is not None, lambda: f"the end of {running}", timeout_s=TIMEOUT_S)
         assert running.code == code, running
 
     def serve(self) -> Running:

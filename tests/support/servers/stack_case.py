@@ -16,7 +16,7 @@ from finality.lab.stack.install.jars import JarCache, cache_folders, local_repos
 from finality.lab.stack.install.lock import load_lock
 from finality.lab.stack.server_process import recorded
 
-PATIENCE_S = 300.0
+TIMEOUT_S = 300.0
 TOOL = [sys.executable, "-c", "from finality.cli.main import run; run()", "stack"]
 LIMIT_FILE_SIZE = ["/bin/sh", "-c", "trap '' XFSZ; ulimit -f 4; exec \"$@\"", "sh"]  # This limits files to 2 or 4 KiB.
 
@@ -46,7 +46,7 @@ class Folder:
 
     def run(self, *words: str, code: int = 0, narrow: bool = False, **changes: str) -> tuple[str, str]:
         process = self.tool(*words, narrow=narrow, **changes)
-        out, err = process.communicate(timeout=PATIENCE_S)
+        out, err = process.communicate(timeout=TIMEOUT_S)
         assert code == process.returncode, f"{out}\n{err}"
         return out, err
 
@@ -63,7 +63,7 @@ class Folder:
         return [process.name for process in recorded(self.home(name)) if process.pid is not None]
 
     def until(self, condition: Callable[[], bool], what: str) -> None:
-        deadline = time.monotonic() + PATIENCE_S
+        deadline = time.monotonic() + TIMEOUT_S
         while not condition():
             assert time.monotonic() < deadline, f"waited in vain for {what}"
             time.sleep(0.01)

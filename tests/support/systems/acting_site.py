@@ -76,7 +76,7 @@ class ActingSite:
         """Wait until the job has exactly these requests."""
         until(lambda: tuple(row["state"] for row in self.requests(key)) == states, lambda: str(self.requests(key)))
 
-    def ends(self, key: str, outcome: str, attempts: int, patience_s: float = TIMEOUT_S) -> JsonObject:
+    def wait_for_outcome(self, key: str, outcome: str, attempts: int, timeout_s: float = TIMEOUT_S) -> JsonObject:
         """Wait until the job has this outcome and this many attempts. Returns its last entry that has an outcome."""
 
         def last() -> JsonObject:
@@ -91,7 +91,7 @@ class ActingSite:
             found = f"{self.served.get(f'jobs/{key}/history')}, {self.requests(key)}, {self.served.get('jobs')}"
             return f"{key} to be {outcome} after {attempts} attempts: {found} {self._feeds.logs()}"
 
-        return until(has_ended, describe, patience_s=patience_s)
+        return until(has_ended, describe, timeout_s=timeout_s)
 
     def close(self) -> None:
         """Stop the feed."""

@@ -27,7 +27,7 @@ class Daemons:
         name: str,
         command: Sequence[str | Path],
         is_ready: Callable[[], object] = lambda: True,
-        patience_s: float = TIMEOUT_S,
+        timeout_s: float = TIMEOUT_S,
     ) -> None:
         """Start a process and wait until it is ready. Fails with its log if it exits first."""
         with (self._folder / f"{name}.out").open("ab") as output:
@@ -45,7 +45,7 @@ class Daemons:
             assert process.poll() is None, f"{name} exited with {process.returncode}: {self.log(name)}"
             return is_ready()
 
-        until(has_started, lambda: f"{name} to start: {self.log(name)}", patience_s=patience_s)
+        until(has_started, lambda: f"{name} to start: {self.log(name)}", timeout_s=timeout_s)
 
     def log(self, name: str) -> str:
         """The end of what a process has printed."""

@@ -109,7 +109,7 @@ class Cluster:
         assert done.returncode == code, done.stderr
         return done.stdout + done.stderr
 
-    def ask(self, method: str, path: str, body: JsonObject | None = None) -> JsonObject:
+    def request(self, method: str, path: str, body: JsonObject | None = None) -> JsonObject:
         """One request that must succeed. PATCH sends a merge patch."""
         media = "application/merge-patch+json" if method == "PATCH" else "application/json"
         answer = self.http.request(method, path, json=body, headers={"Content-Type": media})
@@ -125,13 +125,13 @@ class Cluster:
     def token_of(self, namespace: str, account: str) -> str:
         """A new token of a service account."""
         path = f"/api/v1/namespaces/{namespace}/serviceaccounts/{account}/token"
-        return self.ask("POST", path, {"spec": {}})["status"]["token"]
+        return self.request("POST", path, {"spec": {}})["status"]["token"]
 
     def open_pods(self, namespace: str, job: str = "", count: int = 1) -> list[JsonObject]:
         """Wait for that many Pods that have not ended, of one Job or of all."""
         path = f"/api/v1/namespaces/{namespace}/pods?fieldSelector=status.phase!=Failed,status.phase!=Succeeded"
         path += f"&labelSelector=job-name={job}" if job else ""
-        return until(lambda: len(found := self.ask("GET", path)["items"]) >= count and found, f"Pods of {job}")
+        return until(lambda: len(found := self.request("GET", path)["items"]) >= count and found, f"Pods of {job}")
 
     def set_pod(self, pod: JsonObject, phase: str, state: JsonObject, restarts: int = 0) -> None:
         """Report the status of a Pod as a kubelet would."""
@@ -139,7 +139,7 @@ class Cluster:
         row = {"name": container["name"], "image": container["image"], "imageID": "", "ready": False}
         status = {"phase": phase, "containerStatuses": [{**row, "state": state, "restartCount": restarts}]}
         path = f"/api/v1/namespaces/{pod['metadata']['namespace']}/pods/{pod['metadata']['name']}/status"
-        self.ask("PATCH", path, {"status": status})
+        self.request("PATCH", path, {"status": status})
 
     def end_pod(self, pod: JsonObject, code: int, reason: str = "", message: str = "", restarts: int = 0) -> None:
         """End a Pod's container with an exit code."""

@@ -54,7 +54,7 @@ class RequestRejected(Exception):
 
 
 class Receiver:
-    """told: ("opened" or "resolved", ID) for each notification that a user gets. clock: returns ms UTC."""
+    """notifications: ("opened" or "resolved", ID) for each one that a user gets. clock: returns ms UTC."""
 
     ok = (200, "ok")
 
@@ -62,7 +62,7 @@ class Receiver:
         self.clock = clock
         self.faults: deque[Fault] = deque()
         self.requests = 0
-        self.told: list[tuple[str, str]] = []
+        self.notifications: list[tuple[str, str]] = []
         self.bodies: list[Any] = []
         self.paths: list[str] = []
         self._free = Event()
@@ -151,10 +151,10 @@ class PagerDutyServer(Receiver):
                 raise RequestRejected(400, "severity or links")
             datetime.fromisoformat(payload["timestamp"])
             if key not in self.open:
-                self.told.append(("opened", key))
+                self.notifications.append(("opened", key))
             self.open.setdefault(key, []).append(payload)
         elif self.open.pop(key, None) is not None:
-            self.told.append(("resolved", key))
+            self.notifications.append(("resolved", key))
 
 
 class AlertmanagerServer(Receiver):
@@ -174,7 +174,7 @@ class AlertmanagerServer(Receiver):
                 raise RequestRejected(400, "invalid alert")
             key = json.dumps(labels, sort_keys=True)
             if end > self.clock() and key not in self.ends:
-                self.told.append(("opened", key))
+                self.notifications.append(("opened", key))
             if end > self.clock() or key in self.ends:
                 self.ends[key] = round(end)
         self.look()
@@ -184,7 +184,7 @@ class AlertmanagerServer(Receiver):
         for key, end in list(self.ends.items()):
             if end <= self.clock():
                 del self.ends[key]
-                self.told.append(("resolved", key))
+                self.notifications.append(("resolved", key))
 
 
 class SlackServer(Receiver):
@@ -210,7 +210,7 @@ class SlackServer(Receiver):
         outside = re.sub(r"`[^`\n]*`", "", seen)
         assert not re.search(r"[*_~`@]", outside), "foreign text that is read as a mark-up"
         self.texts.append(seen.replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&"))
-        self.told.append(
+        self.notifications.append(
             ("resolved" if re.search(r"\b(Resolved|Recovered)(:| after)", seen.splitlines()[0]) else "opened", "")
         )
 
@@ -236,7 +236,7 @@ class TeamsServer(Receiver):
         json.loads(body, object_hook=lambda element: elements.append(element) or element)
         assert {row["type"] for row in elements if "text" in row} == {"TextRun"}, "text that is read as Markdown"
         self.texts.append("\n".join(row["text"] for row in elements if "text" in row))
-        self.told.append(
+        self.notifications.append(
             ("resolved" if re.search("Resolved|Recovered", self.texts[-1].splitlines()[0]) else "opened", "")
         )
 
@@ -263,4 +263,4 @@ class WebhookServer(Receiver):
             self.seen.add(ident)
             event = json.loads(body)
             datetime.fromisoformat(event["timestamp"])
-            self.told.append((event["type"].removeprefix("finality.alert."), event["data"]["alert"]))
+            self.notifications.append((event["type"].removeprefix("finality.alert."), event["data"]["alert"]))

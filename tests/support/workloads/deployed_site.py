@@ -68,7 +68,7 @@ class DeployedSite:
         self.token = token
         self.logs = logs
 
-    def ask(self, method, path, body=None):
+    def request(self, method, path, body=None):
         """The JSON response, or None while the API is unreachable, is catching up or does not know the token yet."""
         headers = {"Authorization": f"Bearer {self.token}"}
         with suppress(httpx.TransportError):
@@ -82,13 +82,13 @@ class DeployedSite:
         return until(condition, lambda: f"{what}\n{self.logs()}", lambda: time.sleep(1), TIMEOUT_S)
 
     def send(self, key, phase, **fields):
-        self.wait(lambda: self.ask("POST", "events/canonical", {"job": key, "phase": phase, **fields}), "the API")
+        self.wait(lambda: self.request("POST", "events/canonical", {"job": key, "phase": phase, **fields}), "the API")
 
     def job(self, part, **wanted):
         """Wait for a job that has this text in its key or name, and these values."""
 
         def found():
-            rows = (self.ask("GET", "jobs?limit=100") or {"jobs": []})["jobs"]
+            rows = (self.request("GET", "jobs?limit=100") or {"jobs": []})["jobs"]
             rows = [row for row in rows if part in row["key"] or part == row["display_name"]]
             return next((row for row in rows if wanted.items() <= row.items()), None)
 

@@ -30,21 +30,21 @@ def cluster(tmp_path_factory):
 
 def start_jobs(cluster):
     for name in ("n1", "n2", "n3"):
-        cluster.ask("POST", "/api/v1/nodes", {"metadata": {"name": name}, "spec": {"unschedulable": name == "n3"}})
+        cluster.request("POST", "/api/v1/nodes", {"metadata": {"name": name}, "spec": {"unschedulable": name == "n3"}})
     for name, node in PLACES.items():
         manifest = job_manifest(name, backoffLimit=5, podReplacementPolicy="Failed")
         manifest["spec"]["template"]["spec"]["nodeName"] = node
-        cluster.ask("POST", "/apis/batch/v1/namespaces/team/jobs", manifest)
+        cluster.request("POST", "/apis/batch/v1/namespaces/team/jobs", manifest)
         (pod,) = cluster.open_pods("team", name)
         cluster.set_pod(pod, "Running", {"running": {}})
         ready = {"status": {"conditions": [{"type": "Ready", "status": "True"}]}}
-        cluster.ask("PATCH", f"/api/v1/namespaces/team/pods/{pod['metadata']['name']}/status", ready)
+        cluster.request("PATCH", f"/api/v1/namespaces/team/pods/{pod['metadata']['name']}/status", ready)
     cluster.kubectl("create", "pdb", "kept", "-n", "team", "--selector=job-name=batch-kept", "--min-available=1")
 
 
 def state_of(cluster):
     """The cordoned nodes, and the Jobs that have lost a Pod."""
-    nodes, pods = (cluster.ask("GET", f"/api/v1/{kind}")["items"] for kind in ("nodes", "pods"))
+    nodes, pods = (cluster.request("GET", f"/api/v1/{kind}")["items"] for kind in ("nodes", "pods"))
     evicted = {pod["metadata"]["labels"]["job-name"] for pod in pods if "deletionTimestamp" in pod["metadata"]}
     return {node["metadata"]["name"] for node in nodes if node["spec"].get("unschedulable")}, evicted
 
@@ -80,7 +80,9 @@ def test_the_guard_cordons_and_evicts_within_its_limits_and_undoes_it(cluster, s
         "--set",
         f"{addresses},{VALUES},{AGENT}",
     )
-    pod = cluster.ask("GET", "/apis/apps/v1/namespaces/system/daemonsets/finality-agent")["spec"]["template"]["spec"]
+    pod = cluster.request("GET", "/apis/apps/v1/namespaces/system/daemonsets/finality-agent")["spec"]["template"][
+        "spec"
+    ]
     assert finality(*pod["containers"][0]["args"], "--help", folder=tmp_path).code == 0
     assert [row["name"] for row in pod["containers"][0]["volumeMounts"] if not row.get("readOnly")] == ["state"]
     config = config_as(

@@ -95,7 +95,7 @@ def test_nothing_stays_frozen_after_kill_9_and_the_next_agent_carries_on(site, b
     agent, vital, hog = crowd(site, box, "--guard=on", f"--cgroup-fs={mounted}")
     until(lambda: is_frozen(box, "hog", version), "the freeze")
     agent.stop(signal.SIGKILL)
-    until(lambda: not is_frozen(box, "hog", version), "the thaw", patience_s=5)
+    until(lambda: not is_frozen(box, "hog", version), "the thaw", timeout_s=5)
     assert limits_of(box, "hog")[0] == "10"
 
     box.agent(f"--cgroup-fs={mounted}")

@@ -5,19 +5,19 @@ from __future__ import annotations
 import json
 import sys
 
-from dashboard_visitor import LOADED, Visitor
+from dashboard_visitor import LOADED, Principal
 from open_pages import SCREENS
 from playwright.sync_api import expect, sync_playwright
 
 
-def visit(visitor: Visitor, width: int) -> None:
-    page = visitor.page
-    visitor.open("/nodes")
+def visit(principal: Principal, width: int) -> None:
+    page = principal.page
+    principal.open("/nodes")
     rows = page.locator("#content > table tbody tr")
     expect(rows).to_have_count(3)
     expect(rows.first).to_contain_text("Short of memory")
     expect(rows.nth(1)).to_contain_text("Unknown")
-    visitor.look()
+    principal.look()
     page.screenshot(path=f"nodes-{width}.png", full_page=True)
     page.locator("#interventions a").first.click()
     page.wait_for_url("**/jobs/**")
@@ -26,11 +26,11 @@ def visit(visitor: Visitor, width: int) -> None:
         ["Started", "Limits were set", "Frozen", "Thawed", "Succeeded"]
     )
     expect(page.locator("#history")).to_contain_text("<b>short</b>")
-    visitor.look()
+    principal.look()
     page.screenshot(path=f"job-{width}.png", full_page=True)
-    visitor.open("/causes")
+    principal.open("/causes")
     expect(page.locator("#write-errors a.cell")).to_have_text(["1,200", "30", "7"])
-    visitor.look()
+    principal.look()
     page.screenshot(path=f"causes-{width}.png", full_page=True)
     page.get_by_role("link", name="7 failed writes in 1 run: 7 ENOSPC").click()
     page.wait_for_url("**/run/backup@0")
@@ -42,8 +42,8 @@ def main(program: str, base: str) -> None:
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=program, timeout=0)
         for width, scheme, _ in SCREENS:
-            visit(visitor := Visitor(browser, base, width, scheme), width)
-            found += [f"{width}: {one}" for one in visitor.wrong]
+            visit(principal := Principal(browser, base, width, scheme), width)
+            found += [f"{width}: {one}" for one in principal.wrong]
         browser.close()
     print(json.dumps(found))
 

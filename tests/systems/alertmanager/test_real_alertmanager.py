@@ -20,7 +20,7 @@ from finality.lab.stack.tcp_ports import choose_ports
 from finality.settings import AlertOptions, ReceiverOptions
 from support.across_runs.pipeline_day import PipelineDay
 from support.api.alert_case import open_many
-from support.api.kept_notes import KeptNotes
+from support.api.kept_notes import InMemoryNotes
 from support.command import finality
 from support.engine.installing import install_packages
 from support.servers.environments import clean_variables
@@ -60,13 +60,13 @@ def test_the_test_alert_reaches_the_receiver_behind_alertmanager(tmp_path):
             f'[alerts.receivers.routed]\nkind = "alertmanager"\nurl = "{url}"\n'
         )
         assert finality("--config", "finality.toml", "alerts", "test", folder=tmp_path).code == 0
-        until(lambda: pager.received, "the notification after the default group_wait of 30 s", patience_s=100)
+        until(lambda: pager.received, "the notification after the default group_wait of 30 s", timeout_s=100)
     (alert,) = json.loads(pager.received[0].body)["alerts"]
     assert alert["status"] == "firing"
     assert alert["annotations"]["summary"].startswith("TEST, nothing is wrong")
 
 
-def test_an_incident_gives_alertmanager_a_mail_server_and_a_webhook_one_opening_each(tmp_path, monkeypatch):
+def test_incident_opens_once_each_in_alertmanager_mail_and_webhook(tmp_path, monkeypatch):
     mail = Controller(Inbox(), hostname="127.0.0.1", port=choose_ports(1)[0], ready_timeout=60)
     mail.start()
     route = {"group_by": ["..."], "group_wait": "1s", "group_interval": "1s"}
@@ -80,7 +80,8 @@ def test_an_incident_gives_alertmanager_a_mail_server_and_a_webhook_one_opening_
         )
         day.bad_morning()
         until(lambda: pager.received, "the opening")
-        assert (len(day.case.servers["webhook"].bodies), len(mail.handler.messages)) == (2, 2), "the first hour"
+        assert len(day.case.servers["webhook"].bodies) == 2, "the first hour"
+        assert len(mail.handler.messages) == 2, "the first hour"
         day.good_morning()
         until(lambda: b'"resolved"' in pager.received[-1].body, "the recovery")
         hooks = [body["type"].rpartition(".")[2] for body in day.case.servers["webhook"].bodies]
@@ -104,7 +105,7 @@ def test_none_of_5000_open_alerts_expires(tmp_path, watch_s):
     """An alert lasts five minutes, so the short watch shows only that every alert is renewed."""
     with alertmanager(tmp_path, group_interval="1h") as (url, _):
         options = AlertOptions(receivers={"cluster": ReceiverOptions("alertmanager", url)})
-        with closing(Alerting(options, KeptNotes(), SystemClock())) as alerting:
+        with closing(Alerting(options, InMemoryNotes(), SystemClock())) as alerting:
 
             def step_for(seconds):
                 """A validator takes four steps a second. Two cost less, and make it harder to keep up."""
@@ -118,7 +119,7 @@ def test_none_of_5000_open_alerts_expires(tmp_path, watch_s):
                 return len(seconds_left(url)) == 5_000
 
             open_many(alerting, 5_000, alerting.now())
-            until(has_all, "all alerts at Alertmanager", patience_s=120)
+            until(has_all, "all alerts at Alertmanager", timeout_s=120)
             start = time.time()
             while time.time() - start < watch_s:
                 step_for(20)

@@ -29,7 +29,8 @@ ENDINGS = {
 
 
 def test_tasks_get_their_outcomes_although_the_api_starts_late(stack1: Stack, tmp_path: Path) -> None:
-    python, (port,) = programs_of("celery") / "python", choose_ports(1)
+    python = programs_of("celery") / "python"
+    (port,) = choose_ports(1)
     with collecting_site(stack1, tmp_path, "") as site:
         site.finality.command("sources", "apply", str(PACKAGE / "data" / "presets" / "celery.yaml"))
         added = site.finality.command("api", "token", "add", "--name=relay", "--role=producer", "--tenant=default")
@@ -55,7 +56,9 @@ def test_tasks_get_their_outcomes_although_the_api_starts_late(stack1: Stack, tm
         finally:
             celery.close()
         assert site.jobs().keys() == set(keys.values())
-        recovered, failed = site.job(keys["recovers"]), site.job(keys["fail"])
-        assert (recovered["name"], recovered["history"][-1]["attempts"]) == ("celery_shop.flaky", 3)
+        recovered = site.job(keys["recovers"])
+        failed = site.job(keys["fail"])
+        assert recovered["name"] == "celery_shop.flaky"
+        assert recovered["history"][-1]["attempts"] == 3
         assert "the ledger does not balance" in failed["message"]
         assert abs(int(failed["history"][-1]["start"]) / 10**9 - time.time()) < 1_800, "time zones shift nothing"

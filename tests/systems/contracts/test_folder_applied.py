@@ -52,9 +52,10 @@ def test_a_folder_is_applied_whole_or_not_at_all_and_pruned_within_its_tenants(s
     assert site.run("diff", "-f", "git").code == 0
     assert request(f"{site.url}/api/v1/events/shop", {"id": "1", "job": "load", "status": "done"})[0] == 202
 
-    opened, notes = open_site(load_context(str(site.config)), "primary"), Notes()
+    opened = open_site(load_context(str(site.config)), "primary")
+    notes = Notes()
     owner = {"instance": "c", "resource": "StatefulJob/acme/cluster", "versions": []}
-    notes.say(note_key("kubernetes-owner", "contract/acme/cluster"), owner, time.time_ns())
+    notes.put_note(note_key("kubernetes-owner", "contract/acme/cluster"), owner, time.time_ns())
     write_notes({"primary": opened.kafka}, opened.names, notes)
     (tmp_path / "git" / "other.yaml").unlink()
     site.write("all.yaml", source("shop", "  at: when\n"), contract("load", "  deadline: 1h\n"))
@@ -76,7 +77,8 @@ def test_a_folder_is_applied_whole_or_not_at_all_and_pruned_within_its_tenants(s
     ):
         site.write("bad.yaml", *documents)
         done = site.run("apply", "-f", "git", "--prune")
-        assert (done.code, [text for text in errors if text not in done.err]) == (2, []), done
+        assert done.code == 2, done
+        assert [text for text in errors if text not in done.err] == [], done
     (tmp_path / "git" / "bad.yaml").unlink()
     assert "spec.deadline: (none) -> 1h" in site.run("diff", "-f", "git").out
     assert site.states("apply", "--prune") == wanted

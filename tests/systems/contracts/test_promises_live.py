@@ -48,7 +48,10 @@ def test_a_warning_and_a_burning_budget_reach_the_receiver_and_the_report_has_th
     for source in ((), ("--api", site.url)):
         done = command("report", "--check", "--json", "--html", "r.html", "--runs-csv", "r.csv", *source)
         (row,) = done.document["contracts"]
-        assert (done.code, row["verdict"], row["met"], row["missed"]) == (1, "missed", 6, 1)
+        assert done.code == 1
+        assert row["verdict"] == "missed"
+        assert row["met"] == 6
+        assert row["missed"] == 1
         (missed,) = [row for row in csv.DictReader((tmp_path / "r.csv").open()) if row["counts_as"] == "missed"]
         assert missed["chain"] == command("jobs", "show", missed["job"], "--json").document["proof"]["chain"]
         assert missed["chain"] in (tmp_path / "r.html").read_text()

@@ -29,7 +29,8 @@ def shown(site):
 
 def test_the_outcomes_are_those_of_the_dry_run(serve, stack1, tmp_path):
     config = write_config(tmp_path, stack1, ("primary", "dr"))
-    primary, dr = serve(config), serve(config, site="dr")
+    primary = serve(config)
+    dr = serve(config, site="dr")
     primary.logs("alerts_begin")
     contracts = [contract(name, spec, settle="2s") for name, spec in SPECS.items()]
     (tmp_path / "c.yaml").write_text(yaml.safe_dump_all(document(*row, settle="2s") for row in SPECS.items()))

@@ -121,7 +121,5 @@ def test_each_pasted_line_runs_its_job_and_reports_the_result(api, folders, daem
     def received():
         return {file.stem: file.read_text().strip() for file in folder.glob("*.arguments")}
 
-    until(
-        lambda: received() == expected, lambda: f"{received()}: {(folder / 'daemon.log').read_text()}", patience_s=240
-    )
+    until(lambda: received() == expected, lambda: f"{received()}: {(folder / 'daemon.log').read_text()}", timeout_s=240)
     api.expect({name: {"VIOLATED" if name.endswith("fails") else "SATISFIED"} for name in expected})

@@ -20,7 +20,8 @@ MODEL = "select {{ 1 if env_var('DBT_ENV_CUSTOM_ENV_FINALITY_ORDER', '') else 'n
 
 
 def test_a_retry_is_the_next_attempt_within_one_budget(serve, stack1, tmp_path: Path) -> None:
-    project, program = tmp_path / "shop", str(programs_of("dbt") / "dbt")
+    project = tmp_path / "shop"
+    program = str(programs_of("dbt") / "dbt")
     shutil.copytree(ROOT / "tests" / "producers" / "shop", project)
     log = project / "logs" / "dbt.log"
     log.parent.mkdir()
@@ -47,12 +48,12 @@ def test_a_retry_is_the_next_attempt_within_one_budget(serve, stack1, tmp_path: 
         site.feed("dbt", f"tail -n +1 -F '{log}' | grep --line-buffered '^{{'")
 
         hopeless = build()
-        site.ends(hopeless, "VIOLATED", 3, 180)
+        site.wait_for_outcome(hopeless, "VIOLATED", 3, 180)
         site.has_requests(hopeless, "failed", "failed")
         assert retries() == 2
 
         (project / "models" / "refunds.sql").write_text(MODEL)
         repaired = build()
-        site.ends(repaired, "SATISFIED", 2)
+        site.wait_for_outcome(repaired, "SATISFIED", 2)
         site.has_requests(repaired, "done")
         assert retries() == 3

@@ -40,11 +40,21 @@ class RealInstallation:
     quiet = ""  # The sites start before the company is drawn, so the judge must be given their `alerts.quiet`.
 
     def __init__(self, folder, stack, starter, voters=("r1",), links=None):
-        self._voters, self._links, self._other_voters = voters, links or {}, {}
-        self._folder, self._stack, self._starter = folder, stack, starter
-        self._active, self.standby = "primary", "dr"
-        self._over, self._producing, self.errors = threading.Event(), threading.Lock(), []
-        self._sites, self._urls, self._scripts, self._second = {}, {}, [], None
+        self._voters = voters
+        self._links = links or {}
+        self._other_voters = {}
+        self._folder = folder
+        self._stack = stack
+        self._starter = starter
+        self._active = "primary"
+        self.standby = "dr"
+        self._over = threading.Event()
+        self._producing = threading.Lock()
+        self.errors = []
+        self._sites = {}
+        self._urls = {}
+        self._scripts = []
+        self._second = None
         self._server = ThreadingHTTPServer(("127.0.0.1", 0), _Handler)
         self._server.installation = self
         threading.Thread(target=self._server.serve_forever, daemon=True).start()
@@ -52,7 +62,8 @@ class RealInstallation:
         servers = write_config(folder, stack, ("primary", "dr")).read_text()
         servers = servers.replace("redis = ", f"voters = {json.dumps(voters)}\nredis = ")
         self._config = write_configuration(folder, servers, self._url, self.quiet)
-        self._kafka, self._producers = {}, {}
+        self._kafka = {}
+        self._producers = {}
         for name in ("primary", "dr"):
             kafka = self._kafka[name] = KafkaCase(
                 KafkaSettings.of({"bootstrap.servers": stack.cluster(name).bootstrap})
@@ -207,7 +218,8 @@ class RealInstallation:
         self._urls[name] = self._sites[name].url
 
     def _config_at(self, name):
-        path, text = self._folder / f"{name}.toml", self._config.read_text()
+        path = self._folder / f"{name}.toml"
+        text = self._config.read_text()
         for other in self._links.keys() - {name}:
             text = text.replace(self._stack.cluster(other).bootstrap, f"127.0.0.1:{self._links[other].port}")
         if self._links and not path.exists():

@@ -22,7 +22,9 @@ class Machine:
     """The crontab and the action start the same wrapper. Each run appends its request ID, or "cron", to a file."""
 
     def __init__(self, folder, stack):
-        self.folder, self.script, self.daemon = folder, folder / "job.sh", None
+        self.folder = folder
+        self.script = folder / "job.sh"
+        self.daemon = None
         self.script.write_text(
             f'#!/bin/sh\ncd {folder}\nexport FINALITY_URL="$(cat urls)" FINALITY_SPOOL={folder}/spool\n'
             f'exec {sys.executable} -m finality exec --name "$1" -- '
@@ -86,7 +88,8 @@ def sleep_until(moment):
 def test_a_failing_script_runs_twice_and_a_healthy_one_once_for_each_slot(machine, serve):
     sites = machine.start_sites(serve)
     first = (int(time.time()) + 15) // 60 * 60 + 60
-    stopped, lost = first + 60, first + 120
+    stopped = first + 60
+    lost = first + 120
     machine.start_cron(machine.schedule("broken", first) + machine.schedule("healthy", first, stopped, lost))
     machine.schedule("absent", lost)  # Its slot shows when the new site has got that far.
 

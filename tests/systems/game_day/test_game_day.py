@@ -22,7 +22,9 @@ from promises.plan import draw_company
 from support.servers.stack_fixture import DEADLINE_S, FEW_THREADS
 from systems.game_day.real_installation import RealInstallation
 
-SEED, MINUTES = 19, 8  # In this seed, a run with a rerun action fails before the first outage.
+# In this seed, a run with a rerun action fails before the first outage.
+SEED = 19
+MINUTES = 8
 FAULTS = (  # the kind, its target, the second of the day at which it begins, and its length
     ("second-validator", "", 20, 40),
     ("receiver-503", "acme", 65, 20),

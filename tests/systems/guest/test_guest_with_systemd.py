@@ -34,6 +34,6 @@ def failures(request, tmp_path_factory):
 
 
 @pytest.mark.parametrize("check", CHECKS)
-def test_in_the_guest(failures, check):
+def test_each_check_passes_in_the_systemd_guest(failures, check):
     if failures[check]:
         pytest.fail(failures[check], pytrace=False)

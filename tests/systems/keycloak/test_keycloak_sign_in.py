@@ -96,7 +96,8 @@ def start_nginx(daemons, folder, authority, port, upstream):
 
 
 def test_a_person_signs_in_below_a_prefix_and_outlasts_the_id_token(serve, stack1, tmp_path):
-    authority, (proxy_port, issuer_port) = Authority(tmp_path), choose_ports(2)
+    authority = Authority(tmp_path)
+    (proxy_port, issuer_port) = choose_ports(2)
     base = f"https://127.0.0.1:{proxy_port}/finality"
     java = {"JAVA": str(find_java(os.environ)), "JAVA_OPTS_APPEND": "-XX:TieredStopAtLevel=1 -Xmx768m"}
     with closing(Daemons(tmp_path, clean_variables() | java)) as daemons:
@@ -121,7 +122,8 @@ def test_a_person_signs_in_below_a_prefix_and_outlasts_the_id_token(serve, stack
     assert done.returncode == 0, f"{done.stderr[-2000:]} {site.events('sign_in_refused')}"
     seen = json.loads(done.stdout)
     assert seen["problems"] == []
-    assert (seen["returned_to"], seen["jobs"]) == (f"{base}/jobs?outcome=VIOLATED", 1)
+    assert seen["returned_to"] == f"{base}/jobs?outcome=VIOLATED"
+    assert seen["jobs"] == 1
     assert seen["job_page"] == f"{base}/jobs/acme/canonical/prod/nightly/a%252Fb"
     assert seen["session"] == {"name": "on-call", "role": "operator", "tenants": ["acme"]}
     assert {(row["path"], row["secure"]) for row in seen["cookies"].values()} == {("/finality", True)}

@@ -9,6 +9,6 @@ import pytest
 def workloads_have_run(request, node):
     """Events outlast the Pods of hooks. Each container has the name of its workload."""
     yield
-    events = node.ask("GET", "/api/v1/events?fieldSelector=reason=Started")["items"]
+    events = node.request("GET", "/api/v1/events?fieldSelector=reason=Started")["items"]
     started = {row["involvedObject"]["fieldPath"] for row in events if row["involvedObject"]["name"][:9] == "finality-"}
     assert {name for name in request.function.workloads if f"spec.containers{{{name}}}" not in started} == set()

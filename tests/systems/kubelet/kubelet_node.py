@@ -31,8 +31,11 @@ from support.workloads.network import inside_network
 from systems.kubelet.node_images import BUSYBOX, run, write_images
 from systems.kubelet.service_network import ServiceNetwork
 
-NODE, BRIDGE, API = "node-1", "10.244.0.1", "10.96.0.1"
-KAFKA, REDIS = f"{BRIDGE}:9092", f"{BRIDGE}:9093"
+NODE = "node-1"
+BRIDGE = "10.244.0.1"
+API = "10.96.0.1"
+KAFKA = f"{BRIDGE}:9092"
+REDIS = f"{BRIDGE}:9093"
 _PREFIX = "finality-node-"
 _CGROUPS = Path("/sys/fs/cgroup")
 _PACKAGES = {
@@ -79,7 +82,7 @@ def running_node():
         started.callback(daemons.stop, "node", signal.SIGKILL)
         cluster.services = started.enter_context(closing(ServiceNetwork(cluster, API)))
         _add_volumes(cluster)
-        until(lambda: _is_ready(cluster), lambda: f"the node: {daemons.logs()}", patience_s=180)
+        until(lambda: _is_ready(cluster), lambda: f"the node: {daemons.logs()}", timeout_s=180)
         yield cluster
 
 
@@ -94,14 +97,14 @@ def _add_volumes(cluster):
     """A default StorageClass without a provisioner, and enough local volumes for all claims."""
     default = {"name": "local", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}
     kind = {"metadata": default, "provisioner": "kubernetes.io/no-provisioner"}
-    cluster.ask("POST", "/apis/storage.k8s.io/v1/storageclasses", kind)
+    cluster.request("POST", "/apis/storage.k8s.io/v1/storageclasses", kind)
     here = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [NODE]}]}
     spec = {"storageClassName": "local", "capacity": {"storage": "2Gi"}, "accessModes": ["ReadWriteOnce"]}
     spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": [here]}}
     for number in range(8):
         (path := cluster.folder / f"volume-{number}").mkdir()
         volume = {"metadata": {"name": path.name}, "spec": spec | {"local": {"path": str(path)}}}
-        cluster.ask("POST", "/api/v1/persistentvolumes", volume)
+        cluster.request("POST", "/api/v1/persistentvolumes", volume)
 
 
 def _control_plane(folder):

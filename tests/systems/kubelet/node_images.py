@@ -18,7 +18,9 @@ from support.machine_lock import machine_lock
 from support.servers.environments import HOME
 from support.tree import ROOT
 
-BUSYBOX, FINALITY, SCHEDULER = "busybox:1", "registry.example/finality:1", "registry.example/kube-scheduler:1"
+BUSYBOX = "busybox:1"
+FINALITY = "registry.example/finality:1"
+SCHEDULER = "registry.example/kube-scheduler:1"
 _RECIPE = ("deploy/locks/image.txt", "deploy/image/packages", "deploy/local-images/unpack")
 
 
@@ -99,6 +101,7 @@ def _write_image(path, name, settings, layers):
         config = {"architecture": _architecture(), "os": "linux", "config": settings, "rootfs": rootfs}
         manifest = [{"Config": "config.json", "RepoTags": [name], "Layers": [layer.name for layer in layers]}]
         for file, document in {"config.json": config, "manifest.json": manifest}.items():
-            member, data = tarfile.TarInfo(file), json.dumps(document).encode()
+            member = tarfile.TarInfo(file)
+            data = json.dumps(document).encode()
             member.size = len(data)
             archive.addfile(member, BytesIO(data))

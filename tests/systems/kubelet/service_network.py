@@ -19,7 +19,9 @@ import httpx
 from support.workloads.relay import Relay
 
 _HEADER = 12
-_FOUND, _NO_SUCH_NAME, _TYPE_A = 0x8580, 0x8583, 1
+_FOUND = 0x8580
+_NO_SUCH_NAME = 0x8583
+_TYPE_A = 1
 
 
 class ServiceNetwork(UDPServer):
@@ -66,7 +68,8 @@ class ServiceNetwork(UDPServer):
 class _Query(BaseRequestHandler):
     def handle(self):
         data, connection = self.request
-        labels, end = [], _HEADER
+        labels = []
+        end = _HEADER
         while length := data[end]:
             labels.append(data[end + 1 : end + 1 + length].decode())
             end += 1 + length

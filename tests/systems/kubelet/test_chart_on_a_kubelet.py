@@ -30,7 +30,8 @@ FOR_EVER = "trap 'exit 143' TERM; sleep 1000 & wait"
 def manual_steps():
     """The commands under "Steps", with this cluster's addresses. A here-document belongs to its command."""
     (block,) = [block for block in blocks("operate/HELM.md") if block.heading == "Steps"]
-    lines, commands = iter(block.lines), []
+    lines = iter(block.lines)
+    commands = []
     for line in lines:
         document = [*iter(lines.__next__, "END"), "END"] if line.endswith("<<END") else []
         commands.append("\n".join([line, *document]).replace("kafka:9092", KAFKA).replace("redis:6379", REDIS))
@@ -51,7 +52,8 @@ class Release:
     """What a user has after the manual's steps. printed: the output of each step."""
 
     def __init__(self, cluster, forwards):
-        self.cluster, self._forwards = cluster, forwards
+        self.cluster = cluster
+        self._forwards = forwards
         *commands, self._forward = manual_steps()
         self.printed = [shell(cluster, command) for command in commands]
         self.token = self.printed[-1].strip()
@@ -86,13 +88,13 @@ class Release:
         pod = job["spec"]["template"]["spec"]
         pod["containers"][0] |= {"image": "busybox:1", "command": ["sh", "-c", script], **(container or {})}
         pod["terminationGracePeriodSeconds"] = 2
-        self.cluster.ask("POST", f"/apis/batch/v1/namespaces/{namespace}/jobs", job)
+        self.cluster.request("POST", f"/apis/batch/v1/namespaces/{namespace}/jobs", job)
 
     def change(self, namespace, name, **spec):
-        self.cluster.ask("PATCH", f"/apis/batch/v1/namespaces/{namespace}/jobs/{name}", {"spec": spec})
+        self.cluster.request("PATCH", f"/apis/batch/v1/namespaces/{namespace}/jobs/{name}", {"spec": spec})
 
     def jobs(self, namespace, query=""):
-        return self.cluster.ask("GET", f"/apis/batch/v1/namespaces/{namespace}/jobs{query}")["items"]
+        return self.cluster.request("GET", f"/apis/batch/v1/namespaces/{namespace}/jobs{query}")["items"]
 
 
 @pytest.fixture(scope="module")
@@ -105,8 +107,8 @@ def node():
 def release(node):
     """The CronJobs are created first, so that the tests' waits for a scheduled time overlap."""
     crons = f"/apis/batch/v1/namespaces/{node.namespace('schedules')}/cronjobs"
-    node.ask("POST", crons, cron_job("never-starts", startingDeadlineSeconds=0))
-    node.ask("POST", crons, cron_job("suspended", suspend=True))
+    node.request("POST", crons, cron_job("never-starts", startingDeadlineSeconds=0))
+    node.request("POST", crons, cron_job("suspended", suspend=True))
     with closing(Daemons(node.folder, node.variables)) as forwards:
         yield Release(node, forwards)
 
@@ -157,7 +159,8 @@ def test_an_upgrade_from_the_released_chart_keeps_the_site_and_its_data(node):
 
 @shows_working("voter", "ingest", "kubernetes")
 def test_each_way_to_end_gives_its_outcome_cause_and_node(release):
-    cluster, space = release.cluster, release.namespace("endings")
+    cluster = release.cluster
+    space = release.namespace("endings")
     broken = resource(space, "broken", ONCE | {"expect": {"cron": "99 5 * * *"}})
     assert "not a valid schedule" in cluster.kubectl("apply", "-f", "-", given=broken, code=1)
     indexed = {"completions": 2, "parallelism": 2, "completionMode": "Indexed"}
@@ -219,17 +222,18 @@ def test_the_manual_leads_to_a_failed_run_in_five_commands(release):
     assert [request(f"{DASHBOARD}{path}")[0] for path in ("/", "/api/v1/jobs")] == [200, 401]
 
     def failed():
-        rows = jobs_of(release, "default").values()
+        """The CronJob deletes a failed Job as soon as the next one has failed."""
+        names = {job["metadata"]["name"] for job in release.jobs("default")}
+        rows = [row for name, row in jobs_of(release, "default").items() if name in names]
         return [row for row in rows if row["series"] == "default/broken" and row["outcome"] == "VIOLATED"]
 
-    run = until(failed, lambda: f"a failed run: {jobs_of(release, 'default')}", patience_s=180)[0]
-    assert run["display_name"] in [job["metadata"]["name"] for job in release.jobs("default")]
+    run = until(failed, lambda: f"a failed run: {jobs_of(release, 'default')}", timeout_s=180)[0]
     assert "container load exited with 3: table orders is missing" in run["message"]
     release.cluster.kubectl("delete", "cronjob", "broken")
 
 
 def test_a_run_that_never_starts_is_missed_unless_its_cron_job_is_suspended(release):
-    missed = until(lambda: events_of(release.cluster, "schedules", "RunMissed"), "the missed run", patience_s=180)
+    missed = until(lambda: events_of(release.cluster, "schedules", "RunMissed"), "the missed run", timeout_s=180)
     assert list(missed) == ["never-starts"]
     release.cluster.kubectl("delete", "cronjobs", "--all", "-n", "schedules")
 
@@ -238,7 +242,8 @@ def test_a_run_that_never_starts_is_missed_unless_its_cron_job_is_suspended(rele
 def test_an_action_reruns_a_failed_job_with_only_the_charts_permissions(acting):
     """The contract is applied while no voter leads, as can happen just after an upgrade. A Job that began then would
     overtake the contract and never be rerun, so the resource must not be reported as applied."""
-    cluster, space = acting.cluster, "reruns"
+    cluster = acting.cluster
+    space = "reruns"
     rule = {"on": "VIOLATED", "action": "again", "budget": 1, "backoff": "0s", "expires": "10m"}
     shell(cluster, "kubectl scale statefulset/finality-voter --replicas 0")
     until(lambda: not shell(cluster, "kubectl get pods -l app.kubernetes.io/component=voter -o name"), "no voters")
@@ -258,13 +263,16 @@ def test_an_action_reruns_a_failed_job_with_only_the_charts_permissions(acting):
 @pytest.mark.parametrize("count", [20, pytest.param(500, marks=pytest.mark.chaos)])
 def test_jobs_with_a_ttl_of_zero_outlast_a_killed_collector_and_a_restart_of_the_api_server(acting, count):
     """Half of the Jobs end while the collector runs, is killed and restarts, and the others while it stays away."""
-    cluster, space, names = acting.cluster, acting.namespace(f"ttl-{count}"), [f"j{number}" for number in range(count)]
-    collector, patience_s = "-l app.kubernetes.io/component=kubernetes", 90 + 3 * count
+    cluster = acting.cluster
+    space = acting.namespace(f"ttl-{count}")
+    names = [f"j{number}" for number in range(count)]
+    collector = "-l app.kubernetes.io/component=kubernetes"
+    timeout_s = 90 + 3 * count
     for number, name in enumerate(names):
         acting.run(space, name, f"exit {number % 2}", ttlSecondsAfterFinished=0, suspend=True)
 
     def wait_for(condition, what):
-        until(lambda: condition(acting.jobs(space)), what, lambda: time.sleep(2), patience_s)
+        until(lambda: condition(acting.jobs(space)), what, lambda: time.sleep(2), timeout_s)
 
     wait_for(lambda jobs: all(job["metadata"].get("finalizers") for job in jobs), "the finalizers")
     for name in names[: count // 2]:
@@ -281,13 +289,14 @@ def test_jobs_with_a_ttl_of_zero_outlast_a_killed_collector_and_a_restart_of_the
     cluster.start_api()
     shell(cluster, "kubectl scale statefulset/finality-kubernetes --replicas 1")
     outcomes = {name: ("SATISFIED", "VIOLATED")[number % 2] for number, name in enumerate(names)}
-    assert len(shows(acting, space, "outcome", outcomes, patience_s)) == count
+    assert len(shows(acting, space, "outcome", outcomes, timeout_s)) == count
     wait_for(lambda jobs: not jobs, "the Jobs to be deleted")
 
 
 @shows_working("test", "release")
 def test_the_release_passes_its_test_and_uninstalling_leaves_nothing_stuck(acting):
-    cluster, space = acting.cluster, acting.namespace("left")
+    cluster = acting.cluster
+    space = acting.namespace("left")
     assert "Succeeded" in shell(cluster, "helm test finality --logs")
     acting.run(space, "open", FOR_EVER)
     until(lambda: acting.jobs(space)[0]["metadata"].get("finalizers"), "the finalizer")

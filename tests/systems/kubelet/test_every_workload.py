@@ -16,7 +16,8 @@ from support.workloads.deployed_site import DeployedSite, OutsideSystems, settin
 from systems.kubelet.kubelet_node import BRIDGE, NODE, running_node, running_servers, shell
 from systems.kubelet.node_images import SCHEDULER
 
-PORTS, OUTSIDE = {"primary": 9092, "dr": 9192}, 8000
+PORTS = {"primary": 9092, "dr": 9192}
+OUTSIDE = 8000
 SITES = "".join(
     f'[sites.{site}]\nvoters = ["r0"]\nkafka = {{"bootstrap.servers" = "{BRIDGE}:{port}"}}\n'
     f'redis = {{url = "redis://{BRIDGE}:{port + 1}/0"}}\n'
@@ -51,7 +52,8 @@ class Release:
     """The release `finality` in a namespace. notes: what Helm printed when it was installed."""
 
     def __init__(self, cluster, namespace, values):
-        self.cluster, self.namespace = cluster, namespace
+        self.cluster = cluster
+        self.namespace = namespace
         self.notes = self.helm("install", values)
 
     def helm(self, verb, values):
@@ -76,8 +78,8 @@ class Release:
         logs = "logs -l app.kubernetes.io/instance=finality --prefix --tail 8 --max-log-requests 30 --ignore-errors"
         return self.kubectl("get pods") + self.kubectl(f"{logs} | cut -c 1-500")
 
-    def wait(self, condition, what, patience_s=400):
-        return until(condition, lambda: f"{what}\n{self.logs()}", lambda: time.sleep(2), patience_s)
+    def wait(self, condition, what, timeout_s=400):
+        return until(condition, lambda: f"{what}\n{self.logs()}", lambda: time.sleep(2), timeout_s)
 
     def site(self, token):
         return DeployedSite(f"http://{self.cluster.services.address('finality-api', self.namespace)}", token, self.logs)
@@ -86,7 +88,7 @@ class Release:
         job = job_manifest(name)
         job["spec"]["template"]["spec"] |= pod
         job["spec"]["template"]["spec"]["containers"][0] |= {"image": "busybox:1", "command": ["sh", "-c", script]}
-        self.cluster.ask("POST", f"/apis/batch/v1/namespaces/{self.namespace}/jobs", job)
+        self.cluster.request("POST", f"/apis/batch/v1/namespaces/{self.namespace}/jobs", job)
 
 
 @pytest.fixture(scope="module")
@@ -100,7 +102,7 @@ def release(node):
     """It is installed while its Kafka and Redis do not exist yet, and with a wrong token for the agent."""
     for name in ("archive", "reports"):
         spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
-        node.ask(
+        node.request(
             "POST", "/api/v1/namespaces/default/persistentvolumeclaims", {"metadata": {"name": name}, "spec": spec}
         )
     node.kubectl("create", "secret", "generic", "finality-agent", "--from-literal=token=finality_wrong")
@@ -127,7 +129,8 @@ def outside(node):
 def standby(node, site):
     """The second site keeps its job index in PostgreSQL."""
     with closing(Postgres(BRIDGE)) as database:
-        url, password = database.url, database.password
+        url = database.url
+        password = database.password
         node.kubectl(
             "create", "secret", "generic", "index", "-n", node.namespace("dr"), f"--from-literal=word={password}"
         )
@@ -172,14 +175,14 @@ def test_the_agent_reports_the_usage_of_a_pod(release, site):
     release.run("measured", "for n in $(seq 16); do echo lost >/dev/full; sleep 1; done; true")
 
     def metrics():
-        history = site.ask("GET", f"jobs/{site.job('measured', phase='SUCCEEDED')['key']}/history") or ()
+        history = site.request("GET", f"jobs/{site.job('measured', phase='SUCCEEDED')['key']}/history") or ()
         return next((found for row in reversed(history) if (found := row["entry"].get("metrics"))), None)
 
     usage = site.wait(metrics, "the Pod's usage")
     assert all(
         float(usage[f"usage_{name}"]) > 0 for name in ("cpu_seconds", "peak_memory_bytes", "write_errors_ENOSPC")
     )
-    assert NODE in json.dumps(site.ask("GET", "nodes"))
+    assert NODE in json.dumps(site.request("GET", "nodes"))
 
 
 @shows_working("placer", "scheduler")
@@ -187,9 +190,10 @@ def test_the_placer_binds_a_pod(release, site):
     """This scheduler may not go around the placer."""
     release.run("placed", "true", schedulerName="finality")
     site.job("placed", phase="SUCCEEDED")
-    decisions = site.wait(lambda: site.ask("GET", "placements"), "the placer's decision")
-    assert (decisions[0]["result"], decisions[0]["node"]) == ("bound", NODE)
-    site.wait(lambda: site.ask("GET", "claims") is not None, "the API to reach the placer")
+    decisions = site.wait(lambda: site.request("GET", "placements"), "the placer's decision")
+    assert decisions[0]["result"] == "bound"
+    assert decisions[0]["node"] == NODE
+    site.wait(lambda: site.request("GET", "claims") is not None, "the API to reach the placer")
 
 
 @shows_working("scaler")

@@ -25,12 +25,12 @@ def register_webhook(cluster, port):
     hook = {"name": "check.finality.dev", "clientConfig": address, "rules": [rule], "failurePolicy": "Ignore"}
     hook |= {"sideEffects": "None", "admissionReviewVersions": ["v1"]}
     body = {"metadata": {"name": "finality-test"}, "webhooks": [hook]}
-    cluster.ask("POST", "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations", body)
+    cluster.request("POST", "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations", body)
 
 
 def has_status(cluster, namespace, name, reason, plural="statefuljobs", **fields):
     def status():
-        found = cluster.ask("GET", f"/apis/finality.dev/v1alpha1/namespaces/{namespace}/{plural}/{name}")
+        found = cluster.request("GET", f"/apis/finality.dev/v1alpha1/namespaces/{namespace}/{plural}/{name}")
         seen = found.get("status", {})
         return seen if seen.get("observedGeneration") == found["metadata"]["generation"] else {}
 
@@ -47,7 +47,8 @@ def contracts(config):
 
 
 def test_resources_become_contracts_and_sources_of_their_namespaces_tenant(cluster, serve, stack1, tmp_path):
-    ours, theirs = cluster.namespace("ours"), cluster.namespace("theirs")
+    ours = cluster.namespace("ours")
+    theirs = cluster.namespace("theirs")
     (port,), (cert, key) = choose_ports(1), cluster.authority.issue("webhook")
     more = f'tenants = {{ours = "acme"}}\nwebhook_listen = "127.0.0.1:{port}"\n'
     more += f'webhook_cert = "{cert}"\nwebhook_key = "{key}"\n'

@@ -46,7 +46,7 @@ def helm(cluster, *words):
 
 
 def secret(cluster, namespace, name):
-    data = cluster.ask("GET", f"/api/v1/namespaces/{namespace}/secrets/{name}")["data"]
+    data = cluster.request("GET", f"/api/v1/namespaces/{namespace}/secrets/{name}")["data"]
     return {key: b64decode(value).decode() for key, value in data.items()}
 
 
@@ -102,7 +102,7 @@ def test_the_charts_permissions_suffice_and_uninstalling_releases_every_job(empt
     shows(site, "team", "outcome", {"nightly-1": "VIOLATED"})
     until(lambda: events_of(empty, "team", "ContractMissed"), "the Event")
     open_job = "/apis/batch/v1/namespaces/team/jobs/nightly-2"
-    until(lambda: empty.ask("GET", open_job)["metadata"].get("finalizers"), "the finalizer")
+    until(lambda: empty.request("GET", open_job)["metadata"].get("finalizers"), "the finalizer")
     site.process.stop()
     assert site.events("kubernetes_away") + site.events("waiting", service="kubernetes") == []
 
@@ -116,6 +116,6 @@ def test_the_charts_permissions_suffice_and_uninstalling_releases_every_job(empt
             assert uninstall.wait(200) == 0, uninstall.stdout.read()
         finally:
             uninstall.kill()
-    assert "finalizers" not in empty.ask("GET", open_job)["metadata"]
+    assert "finalizers" not in empty.request("GET", open_job)["metadata"]
     left = set(empty.kubectl("get", CLUSTER_WIDE, "-o", "name").split()) - set(before.split())
     assert all(name.startswith("customresourcedefinition") for name in left), left

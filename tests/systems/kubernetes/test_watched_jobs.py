@@ -40,9 +40,9 @@ def test_each_way_to_end_gives_its_outcome_and_cause(cluster, serve, stack1, tmp
     site.runs(*SITE, "kubernetes")
     apply_contract(config, space)
     crons = f"/apis/batch/v1/namespaces/{space}/cronjobs"
-    cluster.ask("POST", crons, cron_job("never-starts", startingDeadlineSeconds=0))
-    cluster.ask("POST", crons, cron_job("suspended", suspend=True))
-    cluster.ask("POST", crons, cron_job("interval", schedule="@every 1000h"))
+    cluster.request("POST", crons, cron_job("never-starts", startingDeadlineSeconds=0))
+    cluster.request("POST", crons, cron_job("suspended", suspend=True))
+    cluster.request("POST", crons, cron_job("interval", schedule="@every 1000h"))
     for name in ("good", "bad", "oom", "deleted", "paused"):
         create_job(cluster, space, name)
     create_job(cluster, space, "restarted", restart="OnFailure", backoffLimit=3)
@@ -54,11 +54,11 @@ def test_each_way_to_end_gives_its_outcome_and_cause(cluster, serve, stack1, tmp
 
     cluster.set_pod(pod("no-image"), "Pending", NO_IMAGE)
     cluster.set_pod(pod("deleted"), "Running", RUNNING)
-    cluster.ask("PATCH", f"/apis/batch/v1/namespaces/{space}/jobs/paused", {"spec": {"suspend": True}})
+    cluster.request("PATCH", f"/apis/batch/v1/namespaces/{space}/jobs/paused", {"spec": {"suspend": True}})
     shows(site, space, "phase", {"no-image": "PENDING", "deleted": "RUNNING", "paused": "PAUSED"})
-    cluster.ask("PATCH", f"/apis/batch/v1/namespaces/{space}/jobs/paused", {"spec": {"suspend": False}})
+    cluster.request("PATCH", f"/apis/batch/v1/namespaces/{space}/jobs/paused", {"spec": {"suspend": False}})
     cluster.kubectl("delete", "job", "deleted", "-n", space)
-    cluster.ask("POST", f"/api/v1/namespaces/{space}/pods/{pod('oom')['metadata']['name']}/binding",
+    cluster.request("POST", f"/api/v1/namespaces/{space}/pods/{pod('oom')['metadata']['name']}/binding",
                 {"metadata": {"name": pod("oom")["metadata"]["name"]}, "target": {"name": "node-3"}})  # fmt: skip
     cluster.end_pod(pod("oom"), 137, "OOMKilled")
     cluster.end_pod(pod("bad"), 3, message="table orders is missing")
@@ -76,7 +76,7 @@ def test_each_way_to_end_gives_its_outcome_and_cause(cluster, serve, stack1, tmp
     missed = until(lambda: len(found := events_of(cluster, space, "ContractMissed")) == 4 and found, "four Events")
     assert "retries" in missed["restarted"]
     assert "no fixed times" in events_of(cluster, space, "ContractInvalid")["interval"]
-    assert list(until(lambda: events_of(cluster, space, "RunMissed"), "a missed run", patience_s=180)) == [
+    assert list(until(lambda: events_of(cluster, space, "RunMissed"), "a missed run", timeout_s=180)) == [
         "never-starts"
     ]
 
@@ -94,7 +94,8 @@ def test_no_job_with_a_ttl_of_zero_is_lost_to_kills_and_a_restart_of_the_api_ser
     site = serve(config, "--only", "ingest,reconciler,api")
     site.runs("ingest", "reconciler", "api")
     apply_contract(config, space)
-    names, jobs = [f"j{number}" for number in range(500)], f"/apis/batch/v1/namespaces/{space}/jobs"
+    names = [f"j{number}" for number in range(500)]
+    jobs = f"/apis/batch/v1/namespaces/{space}/jobs"
     started = []
 
     def start():
@@ -107,7 +108,7 @@ def test_no_job_with_a_ttl_of_zero_is_lost_to_kills_and_a_restart_of_the_api_ser
             cluster.end_pod(pod, int(pod["metadata"]["labels"]["job-name"][1:]) % 2)
 
     def left():
-        return cluster.ask("GET", jobs)["items"]
+        return cluster.request("GET", jobs)["items"]
 
     try:
         before = ended_watches(cluster)
@@ -115,7 +116,7 @@ def test_no_job_with_a_ttl_of_zero_is_lost_to_kills_and_a_restart_of_the_api_ser
         checkpoint = f"/api/v1/namespaces/{space}/configmaps/finality-checkpoint"
         until(lambda: cluster.http.get(checkpoint).is_success, "the collector's first position")
         run(names[:100])
-        until(lambda: ended_watches(cluster) >= before + 2, "the watch to be renewed twice", patience_s=45)
+        until(lambda: ended_watches(cluster) >= before + 2, "the watch to be renewed twice", timeout_s=45)
         run(names[100:200])
         started[-1].kill()
         run(names[200:300])  # These come and go without a finalizer, so only the resumed watch shows them.
@@ -170,7 +171,7 @@ def test_over_http_a_vanished_job_is_unproven_and_a_rotated_token_is_used(cluste
         for name in ("vanishes", "stays", "leaves"):
             create_job(cluster, space, name, labels={"watched": "yes"})
         shows(site, space, "phase", dict.fromkeys(("vanishes", "stays", "leaves"), "PENDING"))
-        (leader,) = [replica for replica in replicas if "holds the Lease" in replica.said]
+        (leader,) = [replica for replica in replicas if "holds the Lease" in replica.output]
         log_in_as("second")
         cluster.kubectl("delete", "serviceaccount", "first", "-n", space)
         cluster.kubectl("label", "job", "leaves", "watched-", "-n", space)

@@ -17,12 +17,13 @@ def config_for(folder, stack, kubeconfig, namespaces, more=""):
 
 
 def create_job(cluster, namespace, name, **spec):
-    return cluster.ask("POST", f"/apis/batch/v1/namespaces/{namespace}/jobs", job_manifest(name, **spec))
+    return cluster.request("POST", f"/apis/batch/v1/namespaces/{namespace}/jobs", job_manifest(name, **spec))
 
 
 def jobs_of(site, tenant):
     """The rows of the API's list, by name."""
-    found, after = {}, ""
+    found = {}
+    after = ""
     while (page := site.get(f"jobs?tenant={tenant}&limit=1000{after}")) is not None:
         found |= {row["display_name"]: row for row in page["jobs"]}
         if not page["next"]:
@@ -31,7 +32,7 @@ def jobs_of(site, tenant):
     return found
 
 
-def shows(site, tenant, field, wanted, patience_s=120):
+def shows(site, tenant, field, wanted, timeout_s=120):
     """Wait until the named jobs have these values in a field."""
 
     def wrong():
@@ -39,12 +40,10 @@ def shows(site, tenant, field, wanted, patience_s=120):
         seen = {name: rows.get(name, {}).get(field) for name in wanted}
         return {name: value for name, value in seen.items() if value != wanted[name]}
 
-    until(
-        lambda: not wrong(), lambda: f"{field}, which is {str(wrong())[:1500]}; {site.process}", patience_s=patience_s
-    )
+    until(lambda: not wrong(), lambda: f"{field}, which is {str(wrong())[:1500]}; {site.process}", timeout_s=timeout_s)
     return jobs_of(site, tenant)
 
 
 def events_of(cluster, namespace, reason):
-    found = cluster.ask("GET", f"/api/v1/namespaces/{namespace}/events?fieldSelector=reason={reason}")["items"]
+    found = cluster.request("GET", f"/api/v1/namespaces/{namespace}/events?fieldSelector=reason={reason}")["items"]
     return {row["involvedObject"]["name"]: row["message"] for row in found}

@@ -38,7 +38,8 @@ class Space:
     """A namespace, and an account that has only the permissions that the manual lists."""
 
     def __init__(self, cluster: Cluster, name: str, folder: Path) -> None:
-        self.cluster, self.name = cluster, cluster.namespace(name)
+        self.cluster = cluster
+        self.name = cluster.namespace(name)
         self.jobs = f"/apis/batch/v1/namespaces/{name}/jobs"
         cluster.kubectl("-n", name, "create", "role", "rerun", "--verb=get,create", "--resource=jobs")
         cluster.kubectl("-n", name, "create", "rolebinding", "r", "--role=rerun", f"--serviceaccount={name}:default")
@@ -53,7 +54,7 @@ class Space:
         """Create a Job and let it fail. Returns its key."""
         manifest = job_manifest(name, {"team": team})
         manifest["spec"]["template"]["spec"]["containers"][0]["args"] = ["${HOME}", "${id}"]
-        uid = self.cluster.ask("POST", self.jobs, manifest)["metadata"]["uid"]
+        uid = self.cluster.request("POST", self.jobs, manifest)["metadata"]["uid"]
         self.end(1, name)
         return f"default/kubernetes/default/job/{uid}"
 
@@ -63,7 +64,7 @@ class Space:
         self.cluster.end_pod(pod, code)
 
     def reruns(self) -> list[dict[str, Any]]:
-        return self.cluster.ask("GET", f"{self.jobs}?labelSelector=finality.dev/order")["items"]
+        return self.cluster.request("GET", f"{self.jobs}?labelSelector=finality.dev/order")["items"]
 
 
 def test_a_copy_is_the_next_attempt_within_one_budget(serve, stack1, cluster: Cluster, tmp_path: Path) -> None:
@@ -80,19 +81,20 @@ def test_a_copy_is_the_next_attempt_within_one_budget(serve, stack1, cluster: Cl
 
         repaired = space.fail("repaired")
         space.end(0)
-        assert len(site.ends(repaired, "SATISFIED", 2)["reruns"]) == 1
+        assert len(site.wait_for_outcome(repaired, "SATISFIED", 2)["reruns"]) == 1
         assert [job["metadata"]["labels"]["team"] for job in space.reruns()] == ["data"]
 
         hopeless = space.fail("hopeless")
         space.end(1)
         space.end(1)
-        site.ends(hopeless, "VIOLATED", 3)
+        site.wait_for_outcome(hopeless, "VIOLATED", 3)
         assert [row["state"] for row in site.requests(hopeless)] == ["done", "done"]
 
         values = ("--set", "name=hopeless", "--set", f"labels.namespace={space.name}")
         assert "dry run" in site.command("actions", "try", "copy", "--job", hopeless, *values, "--json")
         tried = finality("--config", site.config, "actions", "try", "misspelt", "--job", hopeless, folder=tmp_path)
-        assert (tried.code, "backofLimit" in tried.err) == (1, True), tried
+        assert tried.code == 1, tried
+        assert "backofLimit" in tried.err, tried
         assert len(space.reruns()) == 3
 
 
@@ -103,15 +105,18 @@ def test_an_operator_reruns_a_job_and_another_approves(serve, stack1, cluster: C
         site.start(serve)
         site.feed("kubernetes", space.watch)
         job = space.fail("by-hand")
-        site.ends(job, "VIOLATED", 1)
+        site.wait_for_outcome(job, "VIOLATED", 1)
         site.command("jobs", "rerun", job)
         (request,) = until(lambda: site.requests(job), "the request")
-        assert (request["state"], space.reruns()) == ("awaiting approval", [])
+        assert request["state"] == "awaiting approval"
+        assert space.reruns() == []
         site.command("actions", "approve", request["id"], "--owner", "on-call")
         space.end(0)
-        site.ends(job, "SATISFIED", 2)
+        site.wait_for_outcome(job, "SATISFIED", 2)
         (request,) = site.requests(job)
-        assert (request["state"], request["approval"]["by"], len(space.reruns())) == ("done", "on-call", 1)
+        assert request["state"] == "done"
+        assert request["approval"]["by"] == "on-call"
+        assert len(space.reruns()) == 1
 
 
 def test_crashes_and_a_failover_add_no_rerun(serve, stack1, cluster: Cluster, tmp_path: Path) -> None:
@@ -124,7 +129,7 @@ def test_crashes_and_a_failover_add_no_rerun(serve, stack1, cluster: Cluster, tm
 
         def crash_at(step: str) -> None:
             trap = ("--at", f"order.{step}:1:kill")
-            launch(tmp_path / f"{step}.log", "executor", site.config, *trap).ends(-signal.SIGKILL)
+            launch(tmp_path / f"{step}.log", "executor", site.config, *trap).assert_exits(-signal.SIGKILL)
 
         job = space.fail("hopeless")
         for step, count in (("begun", 0), ("answered", 1), ("told", 1)):
@@ -142,7 +147,7 @@ def test_crashes_and_a_failover_add_no_rerun(serve, stack1, cluster: Cluster, tm
         site.feed("kubernetes", space.watch)
         site.has_requests(job, "done", "done")
         space.end(1)
-        site.ends(job, "VIOLATED", 3)
+        site.wait_for_outcome(job, "VIOLATED", 3)
         assert len(space.reruns()) == 2
 
 
@@ -156,13 +161,11 @@ def test_a_deployment_is_restarted_once_and_not_by_a_dry_run(cluster: Cluster, t
         cluster.kubectl("-n", space.name, "create", *words.split())
     action = action_of(f"kubernetes: {json.dumps({**space.access, 'restart': {'deployment': 'api'}})}")
     order = Order("rerun", 1, ("c", "v"), "1", "ab" * 16, "a/b/c/d/e", "1", labels={"namespace": space.name})
-    options, deployment = (
-        ActionOptions(targets=(cluster.url,)),
-        f"/apis/apps/v1/namespaces/{space.name}/deployments/api",
-    )
+    options = ActionOptions(targets=(cluster.url,))
+    deployment = f"/apis/apps/v1/namespaces/{space.name}/deployments/api"
     for is_rehearsal, generation in ((True, 1), (False, 2), (False, 2)):
         until(
             lambda dry=is_rehearsal: carry_out(action, ExecutionContext(options, action.spec, order, dry)).ok,
             "the restart",
         )
-        assert cluster.ask("GET", deployment)["metadata"]["generation"] == generation
+        assert cluster.request("GET", deployment)["metadata"]["generation"] == generation

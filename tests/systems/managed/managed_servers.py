@@ -124,7 +124,7 @@ class ManagedServers:
             command = java_command([*jars, classes], self.folder, "kafka.Kafka", str(settings), jvm=SMALL_JVM)
             daemons.start(broker.name, ["setpriv", "--pdeathsig=KILL", *command])
         for broker in stack.every_broker:
-            until(broker.question(1), lambda: f"the brokers: {daemons.logs()}", patience_s=DEADLINE_S)
+            until(broker.question(1), lambda: f"the brokers: {daemons.logs()}", timeout_s=DEADLINE_S)
 
     def _settings_of(self, broker):
         settings = broker.settings()

@@ -94,7 +94,7 @@ def containers(folder: Path):
         )
         project.compose("up --detach")
         tenants = [f"--tenant={tenant}" for tenant in TENANTS]
-        added = project.ask("api", "token", "add", "--name", "jobs", "--role", "producer", *tenants, "--json")
+        added = project.finality("api", "token", "add", "--name", "jobs", "--role", "producer", *tenants, "--json")
         assert added.code == 0, added
         project.compose(f"{_PROFILES} up --detach")
 
@@ -112,5 +112,5 @@ def containers(folder: Path):
             added_partitions(bootstraps["primary"], RAW),
         ]
         yield Layout(
-            "http://127.0.0.1:8080", added.document["token"], bootstraps, receivers, offered, project.ask, logs
+            "http://127.0.0.1:8080", added.document["token"], bootstraps, receivers, offered, project.finality, logs
         )

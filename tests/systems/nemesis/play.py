@@ -154,12 +154,12 @@ def play(layout_name, seed, minutes, folder: Path, wanted=()):
     with ExitStack() as running:
         layout = running.enter_context(LAYOUTS[layout_name](folder))
         apply = ("contracts", "apply", *write_contracts(folder))
-        until(lambda: layout.command(*apply).code == 0, lambda: layout.command(*apply).err, patience_s=_START_S)
+        until(lambda: layout.command(*apply).code == 0, lambda: layout.command(*apply).err, timeout_s=_START_S)
         topics = {
             site: running.enter_context(closing(OutcomeTopic(bootstrap, "finality.outcomes", PARTITIONS)))
             for site, bootstrap in layout.bootstraps.items()
         }
-        until(lambda: layout.receivers.calls("heartbeat"), "the first heartbeat", patience_s=_START_S)
+        until(lambda: layout.receivers.calls("heartbeat"), "the first heartbeat", timeout_s=_START_S)
         workload = Workload(seed, folder, layout.url, layout.token, layout.bootstraps["primary"], RAW)
         sequence = Sequence(layout, running.enter_context(closing(workload)), topics)
         sequence.await_runs("the start")

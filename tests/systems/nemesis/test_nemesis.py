@@ -26,20 +26,20 @@ def assert_kept(layout, seeds, folder):
 
 
 @pytest.mark.chaos
-def test_one_serve(tmp_path):
+def test_one_serve_layout_keeps_the_promises(tmp_path):
     assert_kept("one", [1, 2], tmp_path)
 
 
 @pytest.mark.chaos
-def test_quorum(tmp_path):
+def test_quorum_layout_keeps_the_promises(tmp_path):
     assert_kept("quorum", [5], tmp_path)
 
 
 @pytest.mark.chaos
-def test_two_sites(tmp_path):
+def test_two_sites_layout_keeps_the_promises(tmp_path):
     assert_kept("two-sites", [8, 9], tmp_path)
 
 
 @pytest.mark.chaos
-def test_compose(tmp_path):
+def test_compose_layout_keeps_the_promises(tmp_path):
     assert_kept("compose", [11], tmp_path)

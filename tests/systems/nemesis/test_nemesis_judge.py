@@ -4,10 +4,10 @@ import pytest
 
 from systems.nemesis.judge import GAP, Observed, Period, violations
 from systems.nemesis.outside import Call, Published
-from systems.nemesis.workload import Run
+from systems.nemesis.workload import WorkloadRun
 
-HEALTHY = Run("run-0001", "a", "http", "succeeds", 0.0, 5.0, 5.0)
-FAILED = Run("run-0002", "a", "topic", "fails", 0.0, 5.0, 5.0)
+HEALTHY = WorkloadRun("run-0001", "a", "http", "succeeds", 0.0, 5.0, 5.0)
+FAILED = WorkloadRun("run-0002", "a", "topic", "fails", 0.0, 5.0, 5.0)
 BEATS = [Call(float(at), "/heartbeat", {}) for at in range(0, 600, 60)]
 
 

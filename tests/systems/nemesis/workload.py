@@ -48,7 +48,7 @@ _TRUTHS = ("succeeds",) * 17 + ("fails",) * 2 + ("hangs",)
 
 
 @dataclass
-class Run:
+class WorkloadRun:
     """`ended` is when the truth was complete, and `acknowledged` when the site had accepted the last report."""
 
     name: str
@@ -102,7 +102,7 @@ class Workload:
             if not self._stopped.is_set():
                 channel = self._random.choice(_CHANNELS)
                 truth = self._random.choice(_TRUTHS[:-1] if channel == "exec" else _TRUTHS)
-                run = Run(f"run-{number:04}", TENANTS[number % len(TENANTS)], channel, truth, time.time())
+                run = WorkloadRun(f"run-{number:04}", TENANTS[number % len(TENANTS)], channel, truth, time.time())
                 self.runs.append(run)
                 target = self._execute if channel == "exec" else self._report
                 threading.Thread(target=target, args=(run, self._random.uniform(1, 8)), daemon=True).start()

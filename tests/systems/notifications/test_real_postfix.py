@@ -123,7 +123,8 @@ def test_a_refusal_by_policy_is_reported_and_nothing_is_lost(postfix, setting, r
         assert case.alerting.receivers()[0].fault == ""
     until(lambda: len(postfix.inbox.messages) == 2, "both messages")
     opened, recovered = sorted(postfix.inbox.messages, key=lambda message: "In-Reply-To" in message)
-    assert ("Recovered" in recovered["Subject"], recovered["In-Reply-To"]) == (True, opened["Message-ID"])
+    assert "Recovered" in recovered["Subject"]
+    assert recovered["In-Reply-To"] == opened["Message-ID"]
 
 
 def test_a_recipient_that_the_policy_refuses_is_retried_alone(postfix):

@@ -59,18 +59,18 @@ def test_a_cleared_run_repairs_its_failure(site, webhook, tmp_path, environment)
         if environment == "airflow":  # The tasks of Airflow 3 fail without its API.
             airflow.run("api-server")
             airflow.run("dag-processor")
-            until(lambda: "Uvicorn running" in airflow.output(), airflow.output, patience_s=TIMEOUT_S)
+            until(lambda: "Uvicorn running" in airflow.output(), airflow.output, timeout_s=TIMEOUT_S)
         airflow.run("scheduler", "--skip-serve-logs")
         failed = [(name, "SATISFIED" if name.endswith("extract") else "VIOLATED") for name in SERIES]
-        until(lambda: outcomes() == failed and webhook.told, state, patience_s=TIMEOUT_S)
+        until(lambda: outcomes() == failed and webhook.notifications, state, timeout_s=TIMEOUT_S)
         opening = webhook.bodies[0]["data"]
         assert "default.shop.clean" in opening["summary"]
         assert "the ledger does not balance" in opening["summary"]
 
         broken.unlink()
-        airflow.ends(airflow.run("tasks", "clear", "shop", "-t", "clean", "--downstream", "--yes"), 0)
-        until(lambda: outcomes() == [(name, "SATISFIED") for name in SERIES], state, patience_s=TIMEOUT_S)
+        airflow.assert_exits(airflow.run("tasks", "clear", "shop", "-t", "clean", "--downstream", "--yes"), 0)
+        until(lambda: outcomes() == [(name, "SATISFIED") for name in SERIES], state, timeout_s=TIMEOUT_S)
         assert airflow.rows("select state, clear_number from dag_run") == [("success", 1)]
     until(lambda: not json.loads(site.finality.command("alerts", "list", "--json"))["alerts"], state)
-    until(lambda: webhook.told[-1][0] == "resolved", state)
-    assert [kind for kind, _ in webhook.told if kind != "reminder"] == ["opened", "resolved"]
+    until(lambda: webhook.notifications[-1][0] == "resolved", state)
+    assert [kind for kind, _ in webhook.notifications if kind != "reminder"] == ["opened", "resolved"]

@@ -15,6 +15,6 @@ def test_a_dag_continues_only_after_a_task_that_met_its_contract(tmp_path, relea
         running = airflow.run("dags", "test", "checked")
         airflow.waits()
         airflow.tell()
-        airflow.ends(running, 1)
-        airflow.ends(airflow.run("dags", "reserialize"), 0)  # In 3.0, `dags test` does not register the DAGs.
+        airflow.assert_exits(running, 1)
+        airflow.assert_exits(airflow.run("dags", "reserialize"), 0)  # In 3.0, `dags test` does not register the DAGs.
         held(airflow)

@@ -11,7 +11,7 @@ NEW = "acme/canonical/prod/nightly/2"
 
 
 @pytest.mark.parametrize("release", ["5c6b0b2b", "53d7e4ed"])  # tests/serve has the test of the last release.
-def test_its_runs_survive_the_upgrade_and_a_restore(release, tmp_path):
+def test_runs_of_an_earlier_release_survive_upgrade_and_restore(release, tmp_path):
     old, new, backup = (tmp_path / name for name in ("old", "new", "backup"))
     old.mkdir()
     new.mkdir()

@@ -13,14 +13,14 @@ BEFORE = "acme/canonical/prod/nightly/1"
 AFTER = "acme/canonical/prod/nightly/2"
 
 
-def test_a_filling_disk_is_named(disk, hook, tmp_path):
+def test_full_disk_raises_an_alert_and_the_site_resumes_afterwards(disk, hook, tmp_path):
     settings = disk.folder / "finality.toml"
     receiver = f'[alerts.receivers.hook]\nkind = "webhook"\nurl = "{hook.url}/hook"\nkey = "{SECRET}"\n'
     settings.write_text(f'{receiver}causes = ["SYSTEM"]\n')
     settings.chmod(0o600)
 
     def await_alert(text):
-        until(lambda: text in str(hook.bodies), lambda: f"{text!r} in {hook.bodies}", patience_s=300)
+        until(lambda: text in str(hook.bodies), lambda: f"{text!r} in {hook.bodies}", timeout_s=300)
 
     with local_site(disk.folder, tmp_path) as site, (disk.folder / "filler").open("wb", buffering=0) as filler:
         site.send(BEFORE, "SUCCEEDED")
@@ -45,6 +45,6 @@ def test_a_filling_disk_is_named(disk, hook, tmp_path):
 
         filler.truncate(0)
         event = {"job": AFTER, "phase": "SUCCEEDED"}
-        until(lambda: request(url, event)[0] == 202, lambda: f"the site to resume: {site.process}", patience_s=200)
+        until(lambda: request(url, event)[0] == 202, lambda: f"the site to resume: {site.process}", timeout_s=200)
         site.shows(AFTER, "SATISFIED")
         site.shows(BEFORE, "SATISFIED")

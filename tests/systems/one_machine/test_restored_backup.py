@@ -56,17 +56,21 @@ def test_a_backup_is_restored_after_an_outage(hook, tmp_path):
         site.shows(job("minutely", 1), "SATISFIED")
         (old / "finality.toml").write_text("[alerts")  # The site keeps its receiver, and so must the backup.
         warned = finality("backup", backup, folder=old)
-        assert (warned.code, "the backup leaves out this version" in warned.err) == (0, True), warned
+        assert warned.code == 0, warned
+        assert "the backup leaves out this version" in warned.err, warned
         backed_up_at = time.time()
         site.send(job("export", 3), "SUCCEEDED", series="export")
         until(lambda: messages("resolved", "export"), "a recovery that the backup lacks")
         in_use = finality("restore", backup, "--old-site-stopped", folder=old)
-        assert (in_use.code, "already holds a site" in in_use.err) == (2, True), in_use
+        assert in_use.code == 2, in_use
+        assert "already holds a site" in in_use.err, in_use
     files = [file for file in backup.rglob("*") if file.is_file()]
     assert {stat.S_IMODE(file.stat().st_mode) for file in files} == {0o600}
 
     unconfirmed = finality("restore", backup, folder=new)
-    assert (unconfirmed.code, "--old-site-stopped" in unconfirmed.err, list(new.iterdir())) == (2, True, [])
+    assert unconfirmed.code == 2
+    assert "--old-site-stopped" in unconfirmed.err
+    assert list(new.iterdir()) == []
     time.sleep(max(0, (backed_up_at // 60 + 1) * 60 + 25 - time.time()))  # A slot and its grace period pass.
     restored = finality("restore", backup, "--old-site-stopped", folder=new)
     assert restored.code == 0, restored
@@ -82,13 +86,15 @@ def test_a_backup_is_restored_after_an_outage(hook, tmp_path):
         site.send(job("export", 2), "SUCCEEDED", series="export")
         (resolved,) = until(lambda: messages("resolved", "export"), lambda: f"the recovery in {hook.bodies}")
         assert resolved["alert"] == opened["alert"]
-        assert hook.told.count(("resolved", opened["alert"])) == 2, "The receiver drops a message with a known ID."
+        assert hook.notifications.count(("resolved", opened["alert"])) == 2, (
+            "The receiver drops a message with a known ID."
+        )
         assert not messages("opened", "export")
 
         def missed_slots():
             return [row for data in messages("opened", "minutely") for row in data["jobs"]]
 
-        first = until(missed_slots, lambda: f"a slot after the restore in {hook.bodies}", patience_s=240)[0]
+        first = until(missed_slots, lambda: f"a slot after the restore in {hook.bodies}", timeout_s=240)[0]
         slot = datetime.fromisoformat(first["job"].rpartition("@")[2]).timestamp()
         assert slot > restored_at
         assert "NOT_JUDGED" in {data["cause"] for data in messages("opened", "minutely")}

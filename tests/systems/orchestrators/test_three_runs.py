@@ -72,14 +72,14 @@ class Company:
 
         self.run(command)
         self.run(command, is_broken=True)
-        until(lambda: self.webhook.told, state)
+        until(lambda: self.webhook.notifications, state)
         opening = self.webhook.bodies[0]["data"]
         assert opening["root"]["series"] == f"{name}.clean", opening
         assert "the ledger does not balance" in opening["root"]["error"]
         self.run(command)
-        until(lambda: any(kind == "resolved" for kind, _ in self.webhook.told), state)
+        until(lambda: any(kind == "resolved" for kind, _ in self.webhook.notifications), state)
         until(lambda: not json.loads(self.site.finality.command("alerts", "list", "--json"))["alerts"], state)
-        assert [row for row in self.webhook.told if row[0] != "reminder"] == [
+        assert [row for row in self.webhook.notifications if row[0] != "reminder"] == [
             ("opened", opening["alert"]),
             ("resolved", opening["alert"]),
         ]
@@ -97,7 +97,7 @@ def company(stack1, tmp_path):
                 yield made
 
 
-def test_dagster(company):
+def test_dagster_runs_are_monitored(company):
     (home := company.folder / "dagster").mkdir()
     (home / "dagster.yaml").write_text("telemetry: {enabled: false}\n")
     company.variables["DAGSTER_HOME"] = str(home)
@@ -109,7 +109,7 @@ def test_dagster(company):
 
 
 @pytest.mark.parametrize("environment", ["prefect", "prefect-3.4"])
-def test_prefect(company, environment):
+def test_prefect_runs_are_monitored(company, environment):
     programs = programs_of(environment)
     (port,) = choose_ports(1)
     api = f"http://127.0.0.1:{port}/api"
@@ -120,7 +120,7 @@ def test_prefect(company, environment):
     company.three_runs([programs / "python", PIPELINES / "prefect_shop.py"], "shop")
 
 
-def test_airflow(company):
+def test_airflow_runs_are_monitored(company):
     airflow = programs_of("airflow") / "airflow"
     auth = {"type": "api_key", "apiKey": company.token}
     transport = {"type": "http", "url": company.url, "endpoint": "api/v1/events/openlineage", "auth": auth}

@@ -17,10 +17,14 @@ def excess(held, limits, zone_of):
 
 def check_topic(values, limits, zone_of):
     """Fail if any prefix of the topic overcommits. Returns the claims that are left, and counts of what happened."""
-    held, seen, writer, expected = {}, Counter(), None, 0
+    held = {}
+    seen = Counter()
+    writer = None
+    expected = 0
     for offset, record in enumerate(map(json.loads, values)):
         if record["number"] == 0:
-            writer, expected = record["writer"], 0
+            writer = record["writer"]
+            expected = 0
             seen["writers"] += 1
         if (record["writer"], record["number"]) != (writer, expected):
             continue

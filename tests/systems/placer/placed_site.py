@@ -27,7 +27,9 @@ class PlacedSites:
     """One configuration. All its sites use the same port for their placers, so only one placer runs at a time."""
 
     def __init__(self, serve, stack, folder):
-        self._serve, self._stack, self.folder = serve, stack, folder
+        self._serve = serve
+        self._stack = stack
+        self.folder = folder
         (self.port,) = choose_ports(1)
         self.http = httpx.Client(trust_env=False, timeout=60, limits=httpx.Limits(max_connections=None))
         self._placers = []
@@ -71,15 +73,17 @@ class PlacedSites:
         (self.folder / "contracts.yaml").write_text("\n---\n".join(map(json.dumps, documents)))
         self.command("contracts", "apply", self.folder / "contracts.yaml")
 
-    def ask(self, method, path, body=None):
+    def request(self, method, path, body=None):
         return self.http.request(method, self.url + (path if path.startswith("/") else f"/api/v1/{path}"), json=body)
 
     def claim(self, ident, cpu, **more):
-        return self.ask("POST", "claims", {"id": ident, "cpu": cpu, **more})
+        return self.request("POST", "claims", {"id": ident, "cpu": cpu, **more})
 
     def claims(self):
         """The node of each current claim, by ID."""
-        answer = until(lambda: (got := self.ask("GET", "claims")).is_success and got, "the placer to list its claims")
+        answer = until(
+            lambda: (got := self.request("GET", "claims")).is_success and got, "the placer to list its claims"
+        )
         return {row["id"]: row["node"] for row in answer.json()}
 
     def close(self):
@@ -93,7 +97,7 @@ def add_node(cluster, name, zone, cpu="8", **labels):
     size = {"cpu": cpu, "memory": "32Gi", "pods": "110"}
     status = {"capacity": size, "allocatable": size, "conditions": [{"type": "Ready", "status": "True"}]}
     labels = {"topology.kubernetes.io/zone": zone, "kubernetes.io/hostname": name, **labels}
-    cluster.ask("POST", "/api/v1/nodes", {"metadata": {"name": name, "labels": labels}, "status": status})
+    cluster.request("POST", "/api/v1/nodes", {"metadata": {"name": name, "labels": labels}, "status": status})
 
 
 def pod_spec(cpu="1", **spec):
@@ -103,4 +107,4 @@ def pod_spec(cpu="1", **spec):
 
 def add_pod(cluster, namespace, name, cpu="1", annotations=None, **spec):
     body = {"metadata": {"name": name, "annotations": annotations or {}}, "spec": pod_spec(cpu, **spec)}
-    return cluster.ask("POST", f"/api/v1/namespaces/{namespace}/pods", body)
+    return cluster.request("POST", f"/api/v1/namespaces/{namespace}/pods", body)

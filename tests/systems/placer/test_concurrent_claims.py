@@ -29,11 +29,15 @@ LEASE_S = 8
 
 def client(placed, number, stop):
     """Claim, work and release until told to stop. One claim in ten is abandoned. Returns its spans and statuses."""
-    chance, spans, statuses = random.Random(number), [], Counter()
+    chance = random.Random(number)
+    spans = []
+    statuses = Counter()
     for turn in count():
-        ident, cpu = f"c{number}-{turn}", chance.choice((500, 1_000, 2_000, 3_000))
+        ident = f"c{number}-{turn}"
+        cpu = chance.choice((500, 1_000, 2_000, 3_000))
         while not stop.is_set():
-            sent, answer = time.time(), placed.claim(ident, f"{cpu}m", lease_seconds=LEASE_S)
+            sent = time.time()
+            answer = placed.claim(ident, f"{cpu}m", lease_seconds=LEASE_S)
             statuses[answer.status_code] += 1
             if answer.is_success:
                 break
@@ -44,7 +48,7 @@ def client(placed, number, stop):
         time.sleep(chance.uniform(0.05, 0.8))
         is_abandoned = chance.random() < 0.1
         spans.append((began, min(sent + LEASE_S, time.time() + LEASE_S * is_abandoned), answer.json()["node"], cpu))
-        while not is_abandoned and not stop.is_set() and not placed.ask("DELETE", f"claims/{ident}").is_success:
+        while not is_abandoned and not stop.is_set() and not placed.request("DELETE", f"claims/{ident}").is_success:
             time.sleep(0.3)
     raise AssertionError
 
@@ -52,7 +56,9 @@ def client(placed, number, stop):
 def test_32_clients_and_killed_placers_overcommit_nothing_and_leak_nothing(placed):
     placed.configure(TABLES)
     placed.start_site()
-    placer, chance, stop = placed.start_placer(), random.Random(44), threading.Event()
+    placer = placed.start_placer()
+    chance = random.Random(44)
+    stop = threading.Event()
     with ThreadPoolExecutor(32) as pool:
         clients = [pool.submit(client, placed, number, stop) for number in range(32)]
         try:
@@ -68,7 +74,7 @@ def test_32_clients_and_killed_placers_overcommit_nothing_and_leak_nothing(place
     assert statuses.keys() == {200, 409, 503}, "the clients met a full cluster and a dead placer"
     check_clients(spans, LIMITS, ZONE_OF)
     until(lambda: not placed.claims(), "the abandoned claims to expire")
-    placed.ask("DELETE", "claims/none").raise_for_status()  # Everything before this request is now in the topic.
+    placed.request("DELETE", "claims/none").raise_for_status()  # Everything before this request is now in the topic.
     values = [record.value for record in read_to_end(placed.kafka(), placed.names.placement, 0)]
     left, seen = check_topic(values, LIMITS, ZONE_OF)
     print(seen, statuses)
@@ -87,7 +93,8 @@ def test_32_clients_and_killed_placers_overcommit_nothing_and_leak_nothing(place
 def test_a_claim_survives_a_second_placer_and_ends_with_its_job(placed):
     placed.configure(TABLES.replace('"8s"', '"10m"'))
     site = placed.start_site()
-    first, job = placed.start_placer(), "default/canonical/own/run/1"
+    first = placed.start_placer()
+    job = "default/canonical/own/run/1"
     placed.apply_contract("default")
     asked = {"job": job, "series": "nightly", "lease_seconds": 600, "nodes": ["n1"]}
     assert placed.claim("one", 3, **asked).json()["node"] == "n1"
@@ -97,7 +104,8 @@ def test_a_claim_survives_a_second_placer_and_ends_with_its_job(placed):
     second = placed.start_placer("primary", "--listen", "127.0.0.1:0")
     first.logs("placer_replaced")
     refused = placed.claim("three", 1)
-    assert (refused.status_code, refused.json()["detail"]) == (503, "another placer has taken over at this site")
+    assert refused.status_code == 503
+    assert refused.json()["detail"] == "another placer has taken over at this site"
     assert [value for _, value in second.metric("finality_placer_claims")] == [1]
     second.process.kill()
     assert placed.claims() == {"one": "n1"}, "the first placer takes over again"

@@ -7,7 +7,8 @@ from systems.placer.placed_site import add_node, add_pod
 
 
 def test_the_second_site_recounts_and_lets_running_claims_stay(placed, cluster):
-    namespace, only = cluster.namespace("recount"), {"nodes": ["recounted"]}
+    namespace = cluster.namespace("recount")
+    only = {"nodes": ["recounted"]}
     add_node(cluster, "recounted", "far", cpu="10")
     placed.configure(f'max_lease = "10s"\nclusters.k8s.kubeconfig = "{cluster.kubeconfig}"\n', ("primary", "dr"))
     primary = placed.start_site()
@@ -28,11 +29,12 @@ def test_the_second_site_recounts_and_lets_running_claims_stay(placed, cluster):
 
     until(lambda: renew().is_success, lambda: f"the renewal: {renew().text}")
     early = placed.claim("new", 1, **only)
-    assert (early.status_code, early.json()["detail"][:32]) == (503, "after a failover, only renewals ")
+    assert early.status_code == 503
+    assert early.json()["detail"][:32] == "after a failover, only renewals "
     assert placed.claim("invented", 3, running_on="recounted").status_code == 409
     until(lambda: renew().is_success and placed.claim("large", 3, **only).status_code == 409, "the wait to end")
     assert placed.claim("new", 2, **only).is_success, "10 cores hold the Pod, the old claim and two more"
-    placed.ask("DELETE", "claims/new").raise_for_status()
+    placed.request("DELETE", "claims/new").raise_for_status()
 
     cluster.kill_api()
     try:
@@ -42,4 +44,4 @@ def test_the_second_site_recounts_and_lets_running_claims_stay(placed, cluster):
         cluster.start_api()
     cluster.end_pod(pod, 0)
     until(lambda: placed.claim("after", 7, **only).is_success, "the ended Pod to free its cores")
-    cluster.ask("DELETE", "/api/v1/nodes/recounted")
+    cluster.request("DELETE", "/api/v1/nodes/recounted")

@@ -60,16 +60,19 @@ spec: {scope: ["namespace:spot"], actions: [{type: preemptible_fallback, timeout
 
 class Scene:
     def __init__(self, cluster, placed, daemons):
-        self.cluster, self.placed, self._daemons = cluster, placed, daemons
-        folder, own = placed.folder, cluster.namespace("finality")
+        self.cluster = cluster
+        self.placed = placed
+        self._daemons = daemons
+        folder = placed.folder
+        own = cluster.namespace("finality")
         (folder / "values.json").write_text(json.dumps(VALUES))
         helm = [conda_programs("kubernetes-helm", "4.2") / "helm", f"--kubeconfig={cluster.kubeconfig}", "-n", own]
         command = [*helm, "install", "f", ROOT / "deploy" / "helm", "-f", folder / "values.json"]
         done = subprocess.run(command, env=clean_variables() | {"HOME": str(folder)}, capture_output=True, check=False)
         assert done.returncode == 0, done.stderr
-        for name, content in cluster.ask("GET", f"/api/v1/namespaces/{own}/secrets/f-placer")["data"].items():
+        for name, content in cluster.request("GET", f"/api/v1/namespaces/{own}/secrets/f-placer")["data"].items():
             (folder / name).write_bytes(b64decode(content))
-        secret = cluster.ask("GET", f"/api/v1/namespaces/{own}/secrets/f-config")["data"]["finality.toml"]
+        secret = cluster.request("GET", f"/api/v1/namespaces/{own}/secrets/f-config")["data"]["finality.toml"]
         table = tomllib.loads(b64decode(secret).decode())["placement"]
         files = "".join(f'{key} = "{table[key]}"\n' for key in ("cert_file", "key_file", "ca_file"))
         logins = {
@@ -82,13 +85,13 @@ class Scene:
         placed.configure(
             files.replace("/etc/placer", str(folder)) + tables + 'namespaces = ["train"]\n', scheme="https"
         )
-        text = cluster.ask("GET", f"/api/v1/namespaces/{own}/configmaps/f-scheduler")["data"]["scheduler.yaml"]
+        text = cluster.request("GET", f"/api/v1/namespaces/{own}/configmaps/f-scheduler")["data"]["scheduler.yaml"]
         text = text.replace("f-placer.finality.svc:8092", f"127.0.0.1:{placed.port}").replace(
             "/etc/placer", str(folder)
         )
         config = yaml.safe_load(text) | {"clientConnection": {"kubeconfig": str(logins["scheduler"])}}
         (folder / "scheduler.yaml").write_text(json.dumps(config))
-        deployment = cluster.ask("GET", f"/apis/apps/v1/namespaces/{own}/deployments/f-scheduler")
+        deployment = cluster.request("GET", f"/apis/apps/v1/namespaces/{own}/deployments/f-scheduler")
         words = [
             word.replace("/etc/scheduler", str(folder))
             for word in deployment["spec"]["template"]["spec"]["containers"][0]["args"]
@@ -100,7 +103,7 @@ class Scene:
     def pods(self, namespace):
         return {
             pod["metadata"]["name"]: pod
-            for pod in self.cluster.ask("GET", f"/api/v1/namespaces/{namespace}/pods")["items"]
+            for pod in self.cluster.request("GET", f"/api/v1/namespaces/{namespace}/pods")["items"]
         }
 
     def node_of(self, namespace, name):
@@ -120,12 +123,14 @@ class Scene:
         """Run one Job of the series train/model to its outcome, and return its node and key."""
         template = {"spec": pod_spec(nodeSelector={"pool": "pair"}, **spec)}
         job = {"metadata": {"generateName": "model-"}, "spec": {"backoffLimit": 0, "template": template}}
-        made = self.cluster.ask("POST", "/apis/batch/v1/namespaces/train/jobs", job)["metadata"]
+        made = self.cluster.request("POST", "/apis/batch/v1/namespaces/train/jobs", job)["metadata"]
         (pod,) = self.cluster.open_pods("train", made["name"])
-        node, key = self.node_of("train", pod["metadata"]["name"]), f"train/kubernetes/default/job/{made['uid']}"
+        node = self.node_of("train", pod["metadata"]["name"])
+        key = f"train/kubernetes/default/job/{made['uid']}"
         self.cluster.end_pod(pod, code)
         until(
-            lambda: self.placed.ask("GET", f"jobs/{key}/contract-state").json().get("outcome"), f"the outcome of {key}"
+            lambda: self.placed.request("GET", f"jobs/{key}/contract-state").json().get("outcome"),
+            f"the outcome of {key}",
         )
         return node, key
 
@@ -143,11 +148,12 @@ def scene(cluster, placed):
 
 
 def annotations_steer(scene):
-    notes, now = SharedNotes({"primary": scene.placed.kafka()}, scene.placed.names), time.time_ns()
+    notes = SharedNotes({"primary": scene.placed.kafka()}, scene.placed.names)
+    now = time.time_ns()
     for name, hours, drift in (("node-12", 9, 0.05), ("node-13", 2, 0.05), ("node-15", 9, 0.4)):
         seconds = hours * 3_600
         report = NodeReport(node=name, at=now // 10**6, stable_seconds=60, mean_stable_seconds=seconds, cpu_drift=drift)
-        notes.notes.say(note_key(NODES.kind, name), msgspec.to_builtins(report), now)
+        notes.notes.put_note(note_key(NODES.kind, name), msgspec.to_builtins(report), now)
     notes.write()
     time.sleep(2)
     for number, prefix in enumerate(("finality.dev", "scheduler.k8s.io", "finality.dev")):
@@ -163,11 +169,11 @@ def annotations_steer(scene):
 
 def policies_steer(scene):
     placed = scene.placed
-    until(lambda: len(placed.ask("GET", "quotas").json()["zones"]) == 3, "the placer's report")
-    refused = placed.ask("POST", "/v1/policy/elastic", POLICY | {"constraints": {"max_end_to_end_delay_ms": 5}})
+    until(lambda: len(placed.request("GET", "quotas").json()["zones"]) == 3, "the placer's report")
+    refused = placed.request("POST", "/v1/policy/elastic", POLICY | {"constraints": {"max_end_to_end_delay_ms": 5}})
     assert refused.status_code == 400
     assert "allows a delay of at most 5 ms; class default declares a delay of 80 ms;" in refused.json()["detail"]
-    assert placed.ask("POST", "/v1/policy/elastic", POLICY).json()["warnings"] == []
+    assert placed.request("POST", "/v1/policy/elastic", POLICY).json()["warnings"] == []
     (placed.folder / "spot.yaml").write_text(SPOT)
     assert "+ policy spot/spot" in placed.command("apply", "-f", "spot.yaml").err
     placed.command("diff", "-f", "spot.yaml")
@@ -210,7 +216,7 @@ def a_burst_stays_within_the_zones_quota(scene):
 def nothing_is_evicted_for_a_pod_that_the_placer_would_refuse(scene):
     """The urgent Pod needs all of node-10, where the Pod spot/patient runs, and its annotation is invalid."""
     priority = {"metadata": {"name": "urgent"}, "value": 1_000}
-    scene.cluster.ask("POST", "/apis/scheduling.k8s.io/v1/priorityclasses", priority)
+    scene.cluster.request("POST", "/apis/scheduling.k8s.io/v1/priorityclasses", priority)
     invalid = {"finality.dev/require-stable-resources": "ture"}
     add_pod(scene.cluster, "stable", "urgent", "8", invalid, priorityClassName="urgent", nodeSelector={"pool": "spot"})
     assert "Insufficient cpu" in scene.refusal_of("stable", "urgent")
@@ -234,7 +240,9 @@ def test_evidence_policies_and_quotas_steer_pods_and_the_scheduler_survives_the_
     a_failing_node_is_avoided_and_tried_again(scene)
     assert scene.node_of("spot", "patient") == "node-10"
     counts = {row["result"]: value for row, value in placer.metric("finality_placer_decisions_total")}
-    assert (counts["bound"], counts["unbound"], placed.claims()) == (22, 0, {})
+    assert counts["bound"] == 22
+    assert counts["unbound"] == 0
+    assert placed.claims() == {}
     nothing_is_evicted_for_a_pod_that_the_placer_would_refuse(scene)
 
     placer.process.kill()

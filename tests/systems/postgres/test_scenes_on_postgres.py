@@ -7,7 +7,7 @@ from promises.scenes.cases import CASES
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_all_views_give_the_decided_answer(postgres, case):
+def test_all_views_show_the_expected_result_on_postgresql(postgres, case):
     database = case.replace("-", "_")
     postgres.sql(f"create database {database}")
     (wrong,) = play_scenes(case, "--database", f"{postgres.url.rpartition('/')[0]}/{database}").values()

@@ -28,7 +28,8 @@ def lists_exactly(site, count):
     """The rows and the counts beside them agree, so nothing was indexed twice."""
 
     def found():
-        page, summary = site.get("jobs?limit=1000"), site.get("summary")
+        page = site.get("jobs?limit=1000")
+        summary = site.get("summary")
         return page and summary and (sorted(row["key"] for row in page["jobs"]), summary["outcomes"])
 
     # A new API rejects anonymous callers until it has read the notes of the other site, which may hold tokens.
@@ -59,7 +60,7 @@ def run(tmp_path):
         yield started
 
 
-def test_events_are_certified_while_the_database_is_away_or_dropped(postgres, configure, serve, tmp_path):
+def test_events_are_certified_while_the_database_is_down_or_dropped(postgres, configure, serve, tmp_path):
     config = configure("primary")
     site = serve(config)
     site.runs(*ACTIVE, "indexer")
@@ -68,13 +69,15 @@ def test_events_are_certified_while_the_database_is_away_or_dropped(postgres, co
 
     postgres.crash()
     status, text = request(f"{site.url}/api/v1/jobs")
-    assert (status, "PostgreSQL is unavailable" in text) == (503, True), text
+    assert status == 503, text
+    assert "PostgreSQL is unavailable" in text, text
     send(site, range(5, 10))
     until(lambda: value(site, "finality_outcomes_total") >= 10, "the outcomes to be published")
     assert "PostgreSQL" in site.logs("component_failed")["message"]
     assert site.page("/readyz")[0] == 200
     refused = finality("--config", config, "series", "list", folder=tmp_path)
-    assert (refused.code, "PostgreSQL cannot be reached" in refused.err) == (3, True), refused
+    assert refused.code == 3, refused
+    assert "PostgreSQL cannot be reached" in refused.err, refused
     postgres.start()
     lists_exactly(site, 10)
 
@@ -121,7 +124,8 @@ def test_the_index_of_a_replaced_site_loses_the_entries_that_the_failover_lost(c
         return postgres.sql(f"select epoch from {schema}.jobs join {schema}.entries using (id) order by key")
 
     config = configure("primary", "dr")
-    primary, dr = serve(config), serve(config, site="dr")
+    primary = serve(config)
+    dr = serve(config, site="dr")
     primary.runs(*ACTIVE, "indexer")
     send(primary, range(3))
     lists_exactly(dr, 3)
@@ -136,7 +140,8 @@ def test_the_index_of_a_replaced_site_loses_the_entries_that_the_failover_lost(c
     operate("finality site takeover --forced --accept-fork")
     lists_exactly(dr, 4)
     dr.process.stop()
-    primary, dr = serve(config), serve(config, site="dr")
+    primary = serve(config)
+    dr = serve(config, site="dr")
     for line in runbook("Failback"):
         operate(f"{line} --wait 240")
     primary.runs(*ACTIVE, "indexer", "ingest from dr")

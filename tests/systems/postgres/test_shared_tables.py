@@ -20,7 +20,7 @@ from finality.index.postgres.indexer import LeaseLost, Leases
 from finality.index.postgres.schema import prepare_schema
 from finality.index.postgres.shared_index import SharedIndex
 from finality.index.read_index import IndexReader
-from finality.index.runs import decode_run
+from finality.index.run_merging import decode_run
 from finality.index.search_text import searchable
 from finality.index.write_index import IndexWriter
 from support.api.written_runs import change_of_entry, run_entry
@@ -58,15 +58,18 @@ def jobs(index):
 
 
 def test_writers_divide_the_partitions_and_never_share_one(index):
-    first, second = Writer(index), Writer(index)
-    assert (first.claim(), second.claim()) == ((0, 1, 2, 3), ())
+    first = Writer(index)
+    second = Writer(index)
+    assert first.claim() == (0, 1, 2, 3)
+    assert second.claim() == ()
     assert sorted([first.claim(), second.claim()]) == [(0, 2), (1, 3)]
     first.leases.release()
     assert second.claim() == (0, 1, 2, 3)
 
 
 def test_a_former_owner_writes_neither_rows_nor_its_position(index, jobs):
-    former, later = Writer(index, lease_s=0.2), Writer(index)
+    former = Writer(index, lease_s=0.2)
+    later = Writer(index)
     former.claim()
     former.write("a")
     time.sleep(0.3)
@@ -74,7 +77,8 @@ def test_a_former_owner_writes_neither_rows_nor_its_position(index, jobs):
     later.write("b", 2)
     with pytest.raises(LeaseLost):
         former.write("stale", 3)
-    assert (jobs.counts(JobQuery()).total(), jobs.marks()) == (2, {0: (2, 1)})
+    assert jobs.counts(JobQuery()).total() == 2
+    assert jobs.marks() == {0: (2, 1)}
 
 
 def test_runs_from_different_writers_make_one_series(index, jobs):
@@ -119,7 +123,7 @@ def test_the_longest_names_and_labels_fit_into_the_indexes(index, jobs):
     assert len(jobs.members("acme", name, 9)) == 1
 
 
-def test_queries_fail_clearly_while_the_server_is_away_and_work_again_afterwards(postgres, index, jobs):
+def test_queries_fail_clearly_during_an_outage_and_recover_afterwards(postgres, index, jobs):
     Writer(index).write("a")
     assert jobs.counts(JobQuery()).total() == 1
     with postgres.frozen(), pytest.raises(Retry, match=r"^the job index in PostgreSQL is unavailable"):
@@ -136,7 +140,7 @@ def test_a_slow_query_is_cancelled(index, jobs):
         jobs.ask(lambda base: base.execute("select pg_sleep(100)"))
 
 
-def test_a_wrong_password_is_named_in_one_line(index, monkeypatch):
+def test_wrong_password_gives_a_one_line_error(index, monkeypatch):
     monkeypatch.setenv("PGPASSWORD", "not-the-password")
     with pytest.raises(IndexUnusable, match=r"^[^\n]*password authentication failed[^\n]*PGPASSWORD$"):
         Writer(index)
@@ -145,7 +149,9 @@ def test_a_wrong_password_is_named_in_one_line(index, monkeypatch):
 @pytest.mark.parametrize("before", [0, 3, 600])
 def test_a_large_batch_is_written_in_linear_time_whatever_the_statistics_say(postgres, index, before):
     """Autovacuum has analysed the tables with this many runs, and beside the dead rows of a failed transaction."""
-    base, runs, numbers = Connection(*index, is_writer=True), 600, count(1)
+    base = Connection(*index, is_writer=True)
+    runs = 600
+    numbers = count(1)
     prepare_schema(base, "h")
     writer = IndexWriter(base)
 

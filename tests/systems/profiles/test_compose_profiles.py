@@ -16,7 +16,8 @@ from support.workloads.deployed_site import DeployedSite, OutsideSystems, settin
 from support.workloads.network import inside_network
 
 SECRETS = ROOT / ".finality" / "secured"
-SECURED, OUTSIDE = "deploy/compose/secured/compose.yaml", "tests/systems/profiles/outside.yaml"
+SECURED = "deploy/compose/secured/compose.yaml"
+OUTSIDE = "tests/systems/profiles/outside.yaml"
 TARGET = "http://scheduler:8080"  # The example action calls it.
 RERUN = {"on": "VIOLATED", "action": "rerun", "budget": 1, "backoff": "0s", "expires": "10m"}
 CONTRACT = {"apiVersion": "finality.dev/v1alpha1", "kind": "StatefulJob", "metadata": {"name": "again"}}
@@ -34,7 +35,8 @@ class Setup(Project):
     """One of the two setups, with a copy of the shipped settings to which the tests add theirs."""
 
     def __init__(self, engine, folder, is_secured):
-        self.is_secured, self.settings = is_secured, folder / "finality.toml"
+        self.is_secured = is_secured
+        self.settings = folder / "finality.toml"
         files, config = ((OUTSIDE, SECURED), SECRETS / "host.toml") if is_secured else ((OUTSIDE,), HOST)
         super().__init__(engine, *files, config=config, COMPOSE_SETTINGS=str(self.settings), PARTITIONS="2")
         shipped = (ROOT / "deploy/compose/finality.toml").read_text()
@@ -74,7 +76,7 @@ def outside(project):
 
 @pytest.fixture(scope="module")
 def site(project, outside):
-    made = project.ask("api", "token", "add", "--name", "test", "--role", "admin", "--tenant", "*", "--json")
+    made = project.finality("api", "token", "add", "--name", "test", "--role", "admin", "--tenant", "*", "--json")
     assert made.code == 0, made
     project.add("api")
     return DeployedSite("http://127.0.0.1:8080", made.document["token"], project.logs)
@@ -100,7 +102,9 @@ def test_a_job_gets_its_outcome_at_both_sites(project, tmp_path):
 def test_the_profile_api_lists_jobs_and_sends_alerts(site, outside):
     site.job("run/first", outcome="SATISFIED")
     site.alerts_on_a_failure(outside)
-    assert "/api/v1/jobs" in site.ask("GET", "/api/v1/openapi.json")["paths"], "it needs no package that was trimmed"
+    assert "/api/v1/jobs" in site.request("GET", "/api/v1/openapi.json")["paths"], (
+        "it needs no package that was trimmed"
+    )
 
 
 @shows_working("executor")
@@ -139,7 +143,7 @@ def test_the_profile_placement_grants_a_claim(project, site):
     project.add("placement")
     placer = DeployedSite("http://127.0.0.1:8082", site.token, site.logs)
     claim = {"id": "train", "tenant": "default", "cpu": 2, "memory": "4Gi"}
-    assert placer.wait(lambda: placer.ask("POST", "claims", claim), "the claim")["node"] in ("n1", "n2")
+    assert placer.wait(lambda: placer.request("POST", "claims", claim), "the claim")["node"] in ("n1", "n2")
 
 
 @shows_working("postgres", "indexer")

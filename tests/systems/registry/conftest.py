@@ -50,7 +50,8 @@ def registry(tmp_path_factory):
     (port,) = choose_ports(1)
     (jar,) = unpacked(APICURIO, "all", DIGEST).glob("*-runner.jar")
     options = ["-XX:TieredStopAtLevel=1", "-Xmx512m", "-Dquarkus.http.host=127.0.0.1", f"-Dquarkus.http.port={port}"]
-    daemons, made = Daemons(tmp_path_factory.mktemp("registry"), clean_variables()), Registry(port)
+    daemons = Daemons(tmp_path_factory.mktemp("registry"), clean_variables())
+    made = Registry(port)
     try:
         daemons.start("registry", [find_java(os.environ), *options, "-jar", jar], made.answers)
         yield made

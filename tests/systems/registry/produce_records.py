@@ -59,7 +59,8 @@ FORMS = {
 
 if __name__ == "__main__":
     servers, url, topic, form = sys.argv[1:]
-    serializer, producer = FORMS[form](SchemaRegistryClient({"url": url})), Producer({"bootstrap.servers": servers})
+    serializer = FORMS[form](SchemaRegistryClient({"url": url}))
+    producer = Producer({"bootstrap.servers": servers})
     for record in json.load(sys.stdin):
         value = serializer(record, SerializationContext(topic, MessageField.VALUE))
         producer.produce(topic, value, record["job_id"].encode())

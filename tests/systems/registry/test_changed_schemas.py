@@ -23,7 +23,9 @@ def test_a_removed_field_fails_the_gate_and_is_reported_by_ingest(registry, serv
     site = serve(config)
     site.runs("ingest", "reconciler", "projector", "api", "validator")
     apply_source(config, "pay", f"topics: [{topic}], format: avro, labels: {{zone: zone}}")
-    old, new, contract = tmp_path / "old.avsc", tmp_path / "new.avsc", tmp_path / "contract.yaml"
+    old = tmp_path / "old.avsc"
+    new = tmp_path / "new.avsc"
+    contract = tmp_path / "contract.yaml"
     fields = [{"name": name, "type": "string"} for name in ("job_id", "status", "ts", "zone")]
     for path, kept in ((old, fields), (new, fields[:-1])):
         path.write_text(json.dumps({"type": "record", "name": "Run", "fields": kept}))

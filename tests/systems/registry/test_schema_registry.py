@@ -77,7 +77,9 @@ def failed_over(serve, stack, config, primary):
         dr = serve(config, site="dr")
         dr.token = made.document["token"]
         dr.logs("running", service="standby")  # A failover is refused until the new site has a voter.
-        finality(config.with_name("takeover.log"), config, "site", "takeover", "--forced", "--accept-fork").ends(0)
+        finality(
+            config.with_name("takeover.log"), config, "site", "takeover", "--forced", "--accept-fork"
+        ).assert_exits(0)
         yield dr
     finally:
         broker.start(deadline_s=120)
@@ -90,10 +92,13 @@ def test_each_job_counts_once_despite_kills_new_versions_and_a_forced_failover(r
     topic = other.create(f"jobs-{fresh_name()}", 3, {})
     more = f'[topics.allow]\nacme = ["events:jobs-*"]\n[topics.clusters.events]\n"bootstrap.servers" = "{servers}"\n'
     config = write_config(tmp_path, stack1, ("primary", "dr"), more + registry_table(registry.port))
-    primary, dr = serve(config, "--only", "reconciler,api"), serve(config, site="dr")
+    primary = serve(config, "--only", "reconciler,api")
+    dr = serve(config, site="dr")
     primary.runs("reconciler", "api")
     dr.runs("copier", "standby", "projector", "api", "validator")
-    spec, drawn, sent = f"topics: [{topic}], cluster: events, format: avro", random.Random(37), 0
+    spec = f"topics: [{topic}], cluster: events, format: avro"
+    drawn = random.Random(37)
+    sent = 0
 
     def send(form):
         nonlocal sent
@@ -128,7 +133,7 @@ def test_each_job_counts_once_despite_kills_new_versions_and_a_forced_failover(r
         send("avro")
         until(lambda: len(all_jobs(primary)) == sent, lambda: f"{sent} jobs at the primary; {ingest}")
         ingest.signal(signal.SIGTERM)
-        ingest.ends(0)
+        ingest.assert_exits(0)
     finally:
         ingest.kill()
     with failed_over(serve, stack1, config, primary) as dr:

@@ -105,7 +105,8 @@ def test_opa_activates_the_bundle_acknowledges_it_and_rejects_a_tampered_one(
     ).out.strip()
     until(lambda: request(f"{site.url}/api/v1/jobs")[0] == 401, "the token")
     (tmp_path / "opa.json").write_text(json.dumps(settings_of(site, algorithm, (tmp_path / "public.pem").read_text())))
-    address, log = f"unix://{tmp_path.name[-8:]}.sock", tmp_path / "opa.log"
+    address = f"unix://{tmp_path.name[-8:]}.sock"
+    log = tmp_path / "opa.log"
     words = [opa, "run", "--server", "--skip-version-check", "--addr", address, "-c", "opa.json", "-l", "debug"]
 
     def loaded():
@@ -127,7 +128,8 @@ def test_opa_activates_the_bundle_acknowledges_it_and_rejects_a_tampered_one(
             )
         finally:
             process.kill()
-    assert (canary["percent"], canary["spec"]["deadline"]) == (5, "2h")
+    assert canary["percent"] == 5
+    assert canary["spec"]["deadline"] == "2h"
     assert second["seen_ms"] - activated_ms < 2_000
     assert (
         f"app=billing version={VERSION[1:]}  default  {second['revision']}  current"

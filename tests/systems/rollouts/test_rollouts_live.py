@@ -34,7 +34,9 @@ class Operator:
     """Runs commands against a configuration, and sends runs to `site`."""
 
     def __init__(self, config, site):
-        self.config, self.site, self._numbers = config, site, count()
+        self.config = config
+        self.site = site
+        self._numbers = count()
 
     def run(self, *words, code=0):
         done = finality("--config", self.config, *words, folder=self.config.parent, FINALITY_ACTOR="ops")
@@ -78,7 +80,9 @@ def test_a_wrong_time_zone_is_rolled_back_at_the_first_step_and_nothing_pages_or
         config = write_config(tmp_path, stack1, more=receiver + 'causes = ["CHANGE", "VIOLATED", "EXPIRED"]\n')
         ops = Operator(config, serve(config))
         ops.site.logs("alerts_begin")
-        now, right, wrong = time.time_ns(), zone_where_it_is(2), zone_where_it_is(6)
+        now = time.time_ns()
+        right = zone_where_it_is(2)
+        wrong = zone_where_it_is(6)
         spec = {"settle": "10s", "compensations": RERUN}
         expect = {"cron": "0 0 * * *", "finishBy": "06:00"}
         ops.run("contracts", "apply", ops.file({**spec, "expect": {**expect, "zone": right}}))
@@ -87,7 +91,8 @@ def test_a_wrong_time_zone_is_rolled_back_at_the_first_step_and_nothing_pages_or
         batch = [(now - 80 * MINUTE, now - (0 if n % 1_000 * 127 % 1_000 < 127 else 70) * MINUTE) for n in range(1_000)]
         ops.send(batch)
         rollout = until(lambda: (row := ops.rollout())["ended_ms"] and row, ops.rollout, lambda: time.sleep(0.5))
-        assert (rollout["state"], rollout["percent"]) == ("rolled-back", 5)
+        assert rollout["state"] == "rolled-back"
+        assert rollout["percent"] == 5
         assert rollout["ended_ms"] - rollout["plan"]["started_ms"] < 300_000
 
         until(lambda: sum(row["kind"] == "outcome" for row in ops.entries()) == 1_000, "all outcomes")
@@ -110,7 +115,8 @@ def test_a_wrong_time_zone_is_rolled_back_at_the_first_step_and_nothing_pages_or
 
 def test_a_harmless_change_reaches_every_run_through_a_restart_and_a_forced_failover(serve, stack1, tmp_path):
     config = write_config(tmp_path, stack1, ("primary", "dr"))
-    ops, standby = Operator(config, serve(config)), serve(config, site="dr")
+    ops = Operator(config, serve(config))
+    standby = serve(config, site="dr")
     ops.site.logs("alerts_begin")
     ops.run("contracts", "apply", ops.file({"settle": "none"}))
     ops.send_now()
@@ -135,7 +141,8 @@ def test_a_harmless_change_reaches_every_run_through_a_restart_and_a_forced_fail
     ops.send_now()
     until(lambda: ops.rollout()["state"] == "promoted", ops.rollout, lambda: time.sleep(0.3), 240)
 
-    rollout, outcomes = ops.rollout(), [row for row in ops.entries("dr") if row["kind"] == "outcome"]
+    rollout = ops.rollout()
+    outcomes = [row for row in ops.entries("dr") if row["kind"] == "outcome"]
     found = rollout["measurement"] or until(lambda: ops.rollout()["measurement"], "the measurement")
     assert found["stable_missed"] == found["new_missed"] >= 15
     canaries = [row for row in outcomes if "CANARY" in row.get("marks", ())]
@@ -167,7 +174,8 @@ def test_a_build_with_a_fold_bug_fails_the_check_and_this_one_passes(serve, stac
         done = subprocess.run(
             words, cwd=tmp_path / "build", env=alone, capture_output=True, text=True, timeout=120, check=False
         )
-        assert (done.returncode, "100%" in done.stderr) == (1, False), done
+        assert done.returncode == 1, done
+        assert "100%" not in done.stderr, done
         return done.stdout
 
     heat_map = planted('return "VIOLATED" if', 'return "CANCELLED" if')

@@ -86,7 +86,7 @@ def compare(expects, theirs):
     assert sum(len(times or ()) for times in theirs) > 200 * len(expects)
 
 
-def test_kubernetes():
+def test_slots_match_the_kubernetes_cron_parser():
     rejected = ("0 5 * * 7", "0 5 L * *", "0 22-2 * * *", "0 0 5 * * *", "0 5 * * 1#2", "*/0 5 * * *")
     expects = drawn("kubernetes", [*MACROS, *rejected, "0 0 */2 * 3", "*/10 * * * *"])
     compare(expects, answers(expects, program("go", "golang-go"), "run", ".", folder=HERE / "robfig"))
@@ -105,7 +105,7 @@ def croniter_times(expect):
     return found
 
 
-def test_croniter():
+def test_slots_match_croniter():
     expects = drawn(
         "croniter", [*MACROS, "0 5 * * * 0", "0 5 */2 * 1", "0 5-5 * * *", "0 5 * * 0-7", "0 24 * * *"], 100
     )
@@ -125,7 +125,7 @@ def systemd_times(expect):
     return [int(time.timestamp()) for time in times if time.timestamp() < END]
 
 
-def test_systemd():
+def test_slots_match_systemd_calendar_events():
     dice = Random(1)
     named = ["daily", "weekly", "monthly", "quarterly", "semiannually", "yearly", "Mon *-05~07/1", "*~1..5/3"]
     lines = [*named, *(calendar_event(dice) for _ in range(COUNT))]
@@ -145,7 +145,7 @@ def jar(coordinates, digest):
 
 
 @pytest.mark.parametrize("dialect", ["quartz", "spring"])
-def test_java_schedulers(dialect):
+def test_slots_match_the_java_schedulers(dialect):
     expects = drawn(dialect, ["0 0 5 1 * 2", "0 5 * * *", "0 0 5 ? * 0"])
     if dialect == "spring":
         # Spring has two defects: a fifth weekday spills into the next month, and these hours lose a day in March.

@@ -40,7 +40,9 @@ class LoadedSite(ExitStack):
         users = ["user default off", "user site on >first-password ~* +@all"]
         self.redis = self.enter_context(RedisServer(flavours()["valkey"], acl=users))
         self.variables = {**os.environ, "PYTHONPATH": str(plugin_folder())}
-        self.login, self.redis_password, self.voters = secured.login("a"), "first-password", ["r1"]
+        self.login = secured.login("a")
+        self.redis_password = "first-password"
+        self.voters = ["r1"]
         self.files: dict[str, str] = {}
         self.jobs: set[str] = set()
         self._open = {"bootstrap.servers": secured.open_address}
@@ -101,7 +103,8 @@ class LoadedSite(ExitStack):
         self._load.start()
 
     def _send_steadily(self) -> None:
-        appender, number = KafkaAppender(KafkaSettings.of(self._open), f"{self.namespace}.raw.canonical"), 0
+        appender = KafkaAppender(KafkaSettings.of(self._open), f"{self.namespace}.raw.canonical")
+        number = 0
         while not self._stop.wait(0.1):
             for number in range(number + 1, number + 11):  # noqa: B020
                 self.jobs.add(job := f"load/canonical/test/run/{number}")

@@ -61,7 +61,8 @@ def test_bad_reloads_keep_the_last_good_settings_and_lose_no_event_or_alert(site
     served.runs("ingest", "reconciler", "projector", "api", "validator")
     contracts(site, [f"c{number}" for number in range(8)])
     site.begin_load()
-    failing, records = (f"c{number}" for number in count()), count()
+    failing = (f"c{number}" for number in count())
+    records = count()
 
     def through_the_plugin():
         ident = str(next(records))
@@ -79,7 +80,8 @@ def test_bad_reloads_keep_the_last_good_settings_and_lose_no_event_or_alert(site
     assert "finality.toml:2: not valid TOML" in bad("[reload\n", "rejected")
     site.login = site.secured.login("a", "wrong-kafka-password")
     assert "check user, password" in bad(good, "rejected")
-    site.login, site.redis_password = site.secured.login("a"), "wrong-redis-password"
+    site.login = site.secured.login("a")
+    site.redis_password = "wrong-redis-password"
     assert "password" in bad(good, "rejected")
     site.redis_password = "first-password"
     broken = QUICK + receiver + plugin("troubled-source", "source", start="raise", token="plugin-token")
@@ -88,9 +90,10 @@ def test_bad_reloads_keep_the_last_good_settings_and_lose_no_event_or_alert(site
 
     broken = QUICK + receiver + plugin("troubled-source", "source", call="raise")
     assert "plugin troubled-source: RuntimeError" in bad(broken, "rolled_back")
-    until(lambda: len(pager.open) == 5, lambda: f"five alerts: {pager.told}")
+    until(lambda: len(pager.open) == 5, lambda: f"five alerts: {pager.notifications}")
 
-    site.files["oncall.key"], sent = "wrong-receiver-key", []
+    site.files["oncall.key"] = "wrong-receiver-key"
+    sent = []
 
     def one_alert_with_the_new_key(before=rebuilt(served, "validator")):  # noqa: B008
         if rebuilt(served, "validator") > before and not sent:
@@ -99,7 +102,7 @@ def test_bad_reloads_keep_the_last_good_settings_and_lose_no_event_or_alert(site
     slow = good.replace("2s", "60s")
     assert "receiver oncall does not accept alerts" in bad(slow, "rolled_back", one_alert_with_the_new_key)
     assert served.events("alert_refused")
-    until(lambda: len(pager.open) == 7, lambda: f"seven alerts: {pager.told}, {served.process}")
+    until(lambda: len(pager.open) == 7, lambda: f"seven alerts: {pager.notifications}, {served.process}")
 
     status = until(lambda: "receiver" in str((found := site.status())["problems"]) and found, "the failed reload")
     assert faults_of("site-status", {"sites": [status]}) == []
@@ -109,14 +112,15 @@ def test_bad_reloads_keep_the_last_good_settings_and_lose_no_event_or_alert(site
     assert [value for _, value in served.metric("finality_settings_reload_failed")] == [0]
 
     site.lost_nothing()
-    assert [kind for kind, _ in pager.told] == ["opened"] * 7
+    assert [kind for kind, _ in pager.notifications] == ["opened"] * 7
     assert rebuilt(served, "reconciler") == 1
-    check_the_trail(site, served.process.said + str(status))
+    check_the_trail(site, served.process.output + str(status))
 
 
 def check_the_trail(site, shown):
     trail = site.command("audit", "--kind", "setting", "--json").out
-    assert (trail.count('"rejected: '), trail.count('"rolled back: ')) == (4, 2)
+    assert trail.count('"rejected: ') == 4
+    assert trail.count('"rolled back: ') == 2
     assert "sites.primary.kafka.sasl.password" in trail
     for secret in (KEY, "wrong-kafka", "wrong-redis", "wrong-receiver", "first-password", "plugin-token", "a-secret"):
         assert secret not in trail + shown
@@ -189,7 +193,7 @@ def test_good_reloads_rotate_credentials_and_turn_plugins_on_and_off(site):
 
     site.lost_nothing(dead_letters=1)
     served.process.signal(signal.SIGTERM)
-    served.process.ends(0)
+    served.process.assert_exits(0)
     assert site.status()["processes"] == []
 
 
@@ -199,7 +203,8 @@ def test_rotated_passwords_replace_every_connection(site):
     served.runs("ingest", "reconciler", "projector", "api", "validator")
     site.begin_load()
     site.redis.admin().execute_command("ACL", "SETUSER", "site", ">second-password")
-    site.login, site.redis_password = site.secured.login("b"), "second-password"
+    site.login = site.secured.login("b")
+    site.redis_password = "second-password"
     sizes = []
 
     def post(numbers=count()):  # noqa: B008

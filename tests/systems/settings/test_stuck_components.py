@@ -44,10 +44,10 @@ def test_stuck_components_give_up_their_leases_and_lose_no_event(site):
     stick(voters[second], "reconciler", "block_in_c")
     stick(ingest, "ingest", "hold_the_interpreter")
     assert "in block_in_c" in voters[second].logs("step_stuck")["message"]
-    voters[second].process.ends(1)
+    voters[second].process.assert_exits(1)
     assert "cannot be interrupted" in voters[second].events("failed")[0]["message"]
-    ingest.process.ends(12)
-    assert "in hold_the_interpreter" in ingest.process.said
+    ingest.process.assert_exits(12)
+    assert "in hold_the_interpreter" in ingest.process.output
     start("ingest")
     until(lambda: set(leaders()) <= {first, third}, "the other voters to lead")
     site.login = site.secured.login("b")

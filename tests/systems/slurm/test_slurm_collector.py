@@ -32,13 +32,15 @@ def test_jobs_get_their_outcomes_across_a_restart_and_an_outage(
     slow = slurm.submit("slow", "sleep 600", "--time=1")  # Slurm's shortest limit is a minute.
     with collecting_site(stack1, tmp_path, TABLES, SLURM_CONF=str(slurm.conf), TZ="Asia/Tokyo") as site:
         site.start()
-        good, held = slurm.submit(FORGED, "true"), slurm.submit("held", "sleep 600")
+        good = slurm.submit(FORGED, "true")
+        held = slurm.submit("held", "sleep 600")
         site.wait_for({key(good): ("SUCCEEDED",), key(held): ("RUNNING",), key(slow): ("RUNNING",)}, "phase")
         slurm.run("scontrol", "requeuehold", held)
         until(lambda: site.jobs()[key(held)]["phase"] in ("RETRYING", "PENDING"), "the requeued job")
 
         site.kill()
-        bad, tasks = slurm.submit("bad", "exit 3"), slurm.submit("tasks", "exit $SLURM_ARRAY_TASK_ID", "--array=0-1")
+        bad = slurm.submit("bad", "exit 3")
+        tasks = slurm.submit("tasks", "exit $SLURM_ARRAY_TASK_ID", "--array=0-1")
         slurm.wait_for(bad, "FAILED")
         slurm.wait_for(slow, "TIMEOUT")  # By now, `bad` ended too long ago for a collector without a position.
         slurm.run("scancel", held)

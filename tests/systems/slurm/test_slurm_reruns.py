@@ -60,9 +60,9 @@ def test_a_rerun_is_the_next_attempt_within_one_budget(serve, stack1, slurm: Slu
     for name in actions:
         site.contract(name, {"source": "slurm", "kind": "job", "job": name}, name)
     repaired, hopeless = (f"default/slurm/testing/job/{slurm.submit(name, 'exit 3')}" for name in actions)
-    site.ends(repaired, "SATISFIED", 2)
+    site.wait_for_outcome(repaired, "SATISFIED", 2)
     site.has_requests(repaired, "done")
-    site.ends(hopeless, "VIOLATED", 3)
+    site.wait_for_outcome(hopeless, "VIOLATED", 3)
     site.has_requests(hopeless, "done", "done")
     assert (tmp_path / "runs").read_text() == "\n" * 2
 

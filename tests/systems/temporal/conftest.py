@@ -20,7 +20,8 @@ class Temporal:
     def __init__(self, daemons: Daemons) -> None:
         self._program = conda_programs("temporalio-cli", "1.7.0") / "temporal"
         grpc, http = choose_ports(2)
-        self._address, self.url = f"127.0.0.1:{grpc}", f"http://127.0.0.1:{http}"
+        self._address = f"127.0.0.1:{grpc}"
+        self.url = f"http://127.0.0.1:{http}"
         listen = ["--ip=127.0.0.1", f"--port={grpc}", f"--http-port={http}"]
         server = [self._program, "server", "start-dev", "--headless", *listen]
         daemons.start("temporal", server, lambda: not self._try("list").returncode)

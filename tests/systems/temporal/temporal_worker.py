@@ -37,7 +37,8 @@ class Report:
 
 
 async def main() -> None:
-    client, runner = await Client.connect(sys.argv[1]), UnsandboxedWorkflowRunner()
+    client = await Client.connect(sys.argv[1])
+    runner = UnsandboxedWorkflowRunner()
     await Worker(client, task_queue="reports", workflows=[Report], activities=[load], workflow_runner=runner).run()
 
 

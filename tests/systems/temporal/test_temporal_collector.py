@@ -51,11 +51,13 @@ def test_runs_get_their_outcomes_across_a_restart(stack1, temporal, tmp_path: Pa
     with collecting_site(stack1, tmp_path, TABLES.format(url=temporal.url)) as site:
         site.start()
         until(lambda: "collector second reads from" in site.daemons.log("collector"), "the collector")
-        good, waiting = temporal.start("reports/../eu", "succeed"), temporal.start("waiting: 100%", "wait")
+        good = temporal.start("reports/../eu", "succeed")
+        waiting = temporal.start("waiting: 100%", "wait")
         site.wait_for(keyed({good: ("SUCCEEDED",), waiting: ("RUNNING",)}), "phase")
 
         site.kill()
-        bad, slow = temporal.start("bad", "fail"), temporal.start("slow", "wait", "--execution-timeout=1s")
+        bad = temporal.start("bad", "fail")
+        slow = temporal.start("slow", "wait", "--execution-timeout=1s")
         stopped = temporal.start("stopped", "wait")
         temporal.workflow("terminate", "--workflow-id=stopped")
         temporal.workflow("signal", "--workflow-id=waiting: 100%", "--name=release")
@@ -73,7 +75,8 @@ def test_runs_get_their_outcomes_across_a_restart(stack1, temporal, tmp_path: Pa
         assert site.jobs().keys() == keyed(wanted).keys()
         for place in PLACES:
             listed, fetched = (site.job(f"{place}/workflow/{run}") for run in (good, bad))
-            assert (listed["name"], listed["metrics"]) == ("Report", {}), "without a history, the counts are unknown"
+            assert listed["name"] == "Report", "without a history, the counts are unknown"
+            assert listed["metrics"] == {}, "without a history, the counts are unknown"
             assert fetched["message"] == "the ledger does not balance"
 
 

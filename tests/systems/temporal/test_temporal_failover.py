@@ -25,7 +25,8 @@ backfill = "1s"
 
 def test_the_second_site_continues_from_the_position_of_the_first(serve, stack1, temporal, tmp_path: Path) -> None:
     config = write_config(tmp_path, stack1, ("primary", "dr"), TABLES.format(url=temporal.url))
-    primary, dr = serve(config), serve(config, site="dr")
+    primary = serve(config)
+    dr = serve(config, site="dr")
     primary.logs("collector_starts")
     before = temporal.start("before", "succeed")
     dr.shows(f"acme/temporal/default/workflow/{before}", "SATISFIED")

@@ -12,7 +12,7 @@ def test_the_document_is_up_to_date() -> None:
     assert json.loads(DOCUMENT.read_text("utf-8")) == api_document()
 
 
-def test_every_address_says_how_it_fails() -> None:
+def test_every_route_documents_its_error_responses() -> None:
     for path, methods in api_document()["paths"].items():
         for method, operation in methods.items():
             answers = operation["responses"]

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from support.api.api_case import ApiCase
 
 
-def test_a_report_is_shown_to_who_sees_all_tenants(tmp_path: Path) -> None:
+def test_report_is_visible_only_to_callers_with_all_tenants(tmp_path: Path) -> None:
     folder = tmp_path / "drills" / "2026-03-10 #1"
     folder.mkdir(parents=True)
     (folder / "report.html").write_text("<!doctype html><title>A drill</title>")
     (tmp_path / "report.html").write_text("another file")
     figures = {"at": 1000, "scenario": "s", "verdict": "met", "certified_ms": 5, "missed": 0, "worse": []}
     case = ApiCase(tmp_path, (), drills=lambda: [{"report": str(folder), **figures}])
-    case.visitors["acme"] = Visitor("a", "admin", frozenset({"acme"}))
+    case.principals["acme"] = Principal("a", "admin", frozenset({"acme"}))
     with case.client() as client:
         (drill,) = client.get("/api/v1/drills").json()
         page = client.get(drill["report"])

@@ -23,7 +23,7 @@ EVENTS = {
 
 @pytest.mark.parametrize("length", [1, 100])
 @pytest.mark.parametrize(("events", "source"), EVENTS.values(), ids=EVENTS)
-def test_the_error_calls_the_file_events(
+def test_dry_run_error_hides_the_temporary_path(
     events: str, source: str, length: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     folder = tmp_path / ("x" * length) / "private folder"

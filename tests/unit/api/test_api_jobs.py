@@ -11,7 +11,7 @@ import msgspec
 import pytest
 from litestar.testing import TestClient
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.core.hashing import chain_next, entry_hash
 from finality.core.job_key import job_key
 from finality.core.log.read_entries import LogView
@@ -35,7 +35,7 @@ def ended(key: str, phase: str = "SUCCEEDED") -> EncodedEvent:
 @pytest.fixture(scope="module")
 def case(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApiCase]:
     made = ApiCase(tmp_path_factory.mktemp("api"), [*model_events(), *map(ended, KEYS + DOTS)], 1)
-    made.visitors["umbra"] = Visitor("u", "reader", frozenset({"umbra"}))
+    made.principals["umbra"] = Principal("u", "reader", frozenset({"umbra"}))
     made.read()
     yield made
     made.close()
@@ -86,12 +86,14 @@ def test_a_list_has_every_job_once_newest_change_first(case: ApiCase, client: Te
     ],
     ids=lambda value: "rule" if callable(value) else str(value),
 )
-def test_filters_add_up(case: ApiCase, client: TestClient[Any], asked: dict[str, str], fits: Any) -> None:
+def test_filters_are_combined_with_and(
+    case: ApiCase, client: TestClient[Any], asked: dict[str, str], fits: Any
+) -> None:
     wanted = {key for key, row in latest(case).items() if fits(row)}
     assert {job["key"] for job in pages(client, **asked)} == wanted
 
 
-def test_times_are_those_of_the_end(client: TestClient[Any]) -> None:
+def test_since_and_until_filter_by_end_time(client: TestClient[Any]) -> None:
     ended = sorted(job["ended"] for job in pages(client) if job["ended"])
     middle = ended[len(ended) // 2]
     after = pages(client, since=middle)
@@ -112,9 +114,7 @@ def test_any_key_works_also_through_a_proxy_that_decodes_once(client: TestClient
 
 
 @pytest.mark.parametrize("key", DOTS)
-def test_a_part_of_dots_is_written_so_that_nobody_takes_it_for_a_step_between_folders(
-    client: TestClient[Any], key: str
-) -> None:
+def test_escaped_dot_segments_in_a_key_resolve_to_the_job(client: TestClient[Any], key: str) -> None:
     written = "/".join(part.replace(".", "%252E") if part in (".", "..") else part for part in key.split("/"))
     decoded_once = written.replace("%25", "%")
     for address in (written, written.replace("%252E", "%252e"), decoded_once):
@@ -141,14 +141,14 @@ def test_the_proof_can_be_computed_again(case: ApiCase, client: TestClient[Any])
     assert chain.hex() == proof["chain"]
 
 
-def test_a_history_is_whole(case: ApiCase, client: TestClient[Any]) -> None:
+def test_history_returns_every_entry_of_the_job(case: ApiCase, client: TestClient[Any]) -> None:
     key = "acme/canonical/nightly/training/fraud-0310"
     told = client.get(f"/api/v1/jobs/{key}/history").json()
     assert [row["entry"] for row in told] == [row.decoded() for row in case.history(key, 0)[1]]
     assert len(told) > 1
 
 
-def test_another_tenants_job_is_as_absent_as_one_that_never_was(client: TestClient[Any]) -> None:
+def test_job_of_another_tenant_gives_the_same_404_as_a_missing_one(client: TestClient[Any]) -> None:
     who = {"x-who": "umbra"}
     assert {job["tenant"] for job in client.get("/api/v1/jobs", headers=who).json()["jobs"]} == {"umbra"}
     assert client.get("/api/v1/jobs?tenant=acme", headers=who).json() == {"jobs": [], "next": None}
@@ -159,7 +159,7 @@ def test_another_tenants_job_is_as_absent_as_one_that_never_was(client: TestClie
     assert foreign.headers["content-type"] == "application/problem+json"
 
 
-def test_who_is_not_known_gets_nothing(client: TestClient[Any]) -> None:
+def test_unknown_caller_gets_401(client: TestClient[Any]) -> None:
     answer = client.get("/api/v1/jobs", headers={"x-who": "nobody"})
     assert answer.status_code == 401
     assert answer.headers["www-authenticate"] == "Bearer"
@@ -169,7 +169,7 @@ def test_who_is_not_known_gets_nothing(client: TestClient[Any]) -> None:
 @pytest.mark.parametrize(
     "asked", ["limit=0", "limit=1001", "cursor=x", "outcome=GOOD", "since=yesterday", "owing=perhaps"]
 )
-def test_wrong_questions_get_one_line(client: TestClient[Any], asked: str) -> None:
+def test_invalid_query_parameters_get_400_with_a_detail(client: TestClient[Any], asked: str) -> None:
     answer = client.get(f"/api/v1/jobs?{asked}")
     assert answer.status_code == 400
     assert answer.headers["content-type"] == "application/problem+json"
@@ -191,7 +191,7 @@ def test_pages_stay_stable_while_jobs_change(tmp_path: Path) -> None:
     case.close()
 
 
-def test_the_summary_tells_what_is_broken(case: ApiCase, client: TestClient[Any]) -> None:
+def test_summary_lists_missed_contracts_and_counts_open_jobs(case: ApiCase, client: TestClient[Any]) -> None:
     told = client.get("/api/v1/summary").json()
     missed = [key for key, row in latest(case).items() if row.get("outcome") in ("VIOLATED", "EXPIRED")]
     assert [(row["contract"], row["more"]) for row in told["broken"]] == [("nightly-models", len(missed))]
@@ -208,7 +208,7 @@ def test_the_summary_tells_what_is_broken(case: ApiCase, client: TestClient[Any]
     assert told["unproven"] == sum(row.get("outcome") == "UNPROVEN" for row in latest(case).values()) > 0
 
 
-def test_the_summary_counts_more_jobs_that_owe_than_it_shows(tmp_path: Path) -> None:
+def test_summary_shows_20_jobs_with_unmet_requirements_and_counts_all(tmp_path: Path) -> None:
     waits = CONTRACT | {"spec": CONTRACT["spec"] | {"settle": "1h"}}
     case = ApiCase(tmp_path, [ended(f"acme/canonical/here/x/{n}", "FAILED") for n in range(25)], contract=waits)
     case.read()

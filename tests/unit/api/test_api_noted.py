@@ -12,7 +12,7 @@ import pytest
 from litestar.testing import TestClient
 
 from finality.api.backend.notes import NoteStore
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.core.job_key import job_key
 from finality.core.notes import Notes, note_key
 from finality.features.actions.request_history import ORDER, Done
@@ -39,7 +39,7 @@ def notes() -> Notes:
 def client(tmp_path: Path, notes: Notes) -> Iterator[TestClient[Any]]:
     noted = NoteStore()
     case = ApiCase(tmp_path, [*model_events(), event(JOB, "RUNNING"), event(ENDED, "SUCCEEDED")], noted=noted)
-    case.visitors["umbra"] = Visitor("u", "reader", frozenset({"umbra"}))
+    case.principals["umbra"] = Principal("u", "reader", frozenset({"umbra"}))
     case.read()
     with case.client() as client:
         client.take = lambda: noted.take(notes, time.time_ns())  # type: ignore[attr-defined]
@@ -51,10 +51,10 @@ def said(client: TestClient[Any], job: str, part: str, **headers: str) -> Any:
     return client.get(f"/api/v1/jobs/{job}/{part}", headers=headers)
 
 
-def test_orders_of_a_job_are_listed_the_newest_first(client: TestClient[Any], notes: Notes) -> None:
+def test_action_requests_of_a_job_are_listed_newest_first(client: TestClient[Any], notes: Notes) -> None:
     later = msgspec.structs.replace(DONE, attempt=2, state="begun", begun=DONE.begun + 5000, ended=0, answer="")
     for ident, done in (("a", DONE), ("b", later), ("c", msgspec.structs.replace(DONE, job=ENDED))):
-        notes.say(note_key(ORDER, ident), msgspec.to_builtins(done), time.time_ns())
+        notes.put_note(note_key(ORDER, ident), msgspec.to_builtins(done), time.time_ns())
     assert said(client, JOB, "orders").json() == [], "nobody took them in"
     client.take()  # type: ignore[attr-defined]
     newest, first = said(client, JOB, "orders").json()
@@ -66,7 +66,7 @@ def test_orders_of_a_job_are_listed_the_newest_first(client: TestClient[Any], no
     assert first["begun"] == "2026-02-25T06:13:20Z"
     assert said(client, JOB, "orders", **{"x-who": "umbra"}).status_code == 404
 
-    notes.say(note_key(ORDER, "b"), None, time.time_ns())
+    notes.put_note(note_key(ORDER, "b"), None, time.time_ns())
     client.take()  # type: ignore[attr-defined]
     assert [row["id"] for row in said(client, JOB, "orders").json()] == ["a"]
 
@@ -76,12 +76,12 @@ def test_a_probe_that_fails_is_shown_on_open_jobs_of_its_contract(client: TestCl
     now = time.time_ns()
     alert = StoredAlert("acme", contract, "PROBE")
     alert.add(Problem("PROBE", "acme", contract, JOB, {}, {}, now, text="HTTP 503"), now // 10**6, 1)
-    notes.say(note_key(ALERT, "1"), msgspec.to_builtins(alert), now)
+    notes.put_note(note_key(ALERT, "1"), msgspec.to_builtins(alert), now)
     client.take()  # type: ignore[attr-defined]
     assert said(client, JOB, "contract-state").json()["probe"] == "HTTP 503"
     assert said(client, ENDED, "contract-state").json()["probe"] == ""
 
     alert.mend(JOB, now // 10**6)
-    notes.say(note_key(ALERT, "1"), msgspec.to_builtins(alert), now + 1)
+    notes.put_note(note_key(ALERT, "1"), msgspec.to_builtins(alert), now + 1)
     client.take()  # type: ignore[attr-defined]
     assert said(client, JOB, "contract-state").json()["probe"] == ""

@@ -14,7 +14,7 @@ import msgspec
 import pytest
 from litestar.testing import TestClient
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.core.contracts.contract import Contract, Fault
 from finality.core.errors import Retry
 from finality.core.job_key import job_key
@@ -76,7 +76,7 @@ def case(tmp_path_factory: pytest.TempPathFactory, applied: list[Applied]) -> It
     given = {
         "contracts": lambda: applied,
         "apply": apply,
-        "sites": lambda patience_s: [SITE],
+        "sites": lambda timeout_s: [SITE],
         "letters": lambda: LETTERS,
         "takeovers": lambda: TAKEOVERS,
         "drills": lambda: [
@@ -92,9 +92,9 @@ def case(tmp_path_factory: pytest.TempPathFactory, applied: list[Applied]) -> It
         ],
     }
     made = ApiCase(tmp_path_factory.mktemp("api"), [*model_events(), EncodedEvent(FORMULA.encode(), event)], 1, **given)
-    made.visitors |= {
-        "reader": Visitor("r", "reader", None),
-        "umbra": Visitor("u", "operator", frozenset({"umbra"})),
+    made.principals |= {
+        "reader": Principal("r", "reader", None),
+        "umbra": Principal("u", "operator", frozenset({"umbra"})),
     }
     made.read()
     yield made
@@ -107,7 +107,7 @@ def client(case: ApiCase) -> Iterator[TestClient[Any]]:
         yield made
 
 
-def test_exports_say_what_the_list_says(client: TestClient[Any]) -> None:
+def test_exports_match_the_job_list(client: TestClient[Any]) -> None:
     listed = client.get("/api/v1/jobs?limit=1000").json()["jobs"]
     lines = client.get("/api/v1/jobs.ndjson")
     assert lines.headers["content-type"] == "application/x-ndjson"
@@ -128,7 +128,7 @@ def test_no_cell_of_a_table_is_a_formula(client: TestClient[Any]) -> None:
     assert not [cell for row in rows for cell in row.values() if cell.startswith(("=", "+", "-", "@"))]
 
 
-def test_more_exports_than_allowed_are_refused_and_ended_ones_make_room(client: TestClient[Any]) -> None:
+def test_finished_exports_release_their_slots(client: TestClient[Any]) -> None:
     for _ in range(10):
         assert client.get("/api/v1/jobs.csv").status_code == 200
 
@@ -161,7 +161,7 @@ def test_a_contract_is_checked_tried_and_applied(client: TestClient[Any], applie
 
 
 @pytest.mark.parametrize("events", ["", "nothing that anybody knows\n"])
-def test_events_that_nobody_reads_are_refused_without_a_path_of_the_machine(
+def test_unparsable_events_are_rejected_without_a_server_path(
     client: TestClient[Any], events: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     asked = {"contract": msgspec.json.encode(CONTRACT).decode(), "events": events}
@@ -175,7 +175,7 @@ def test_events_that_nobody_reads_are_refused_without_a_path_of_the_machine(
     assert answer.json()["detail"].startswith("events: ")
 
 
-def test_takeovers_are_told_without_names_of_servers_to_who_sees_some_tenants(client: TestClient[Any]) -> None:
+def test_failover_list_hides_server_names_from_tenant_scoped_callers(client: TestClient[Any]) -> None:
     last, unknown = client.get("/api/v1/takeovers").json()
     assert last == TAKEOVERS[0]
     assert unknown == {**TAKEOVERS[1], "at": "", "old": "", "new": ""}
@@ -183,7 +183,7 @@ def test_takeovers_are_told_without_names_of_servers_to_who_sees_some_tenants(cl
     assert told == [last, {**unknown, "trouble": "a server cannot be reached"}]
 
 
-def test_the_line_is_told(client: TestClient[Any]) -> None:
+def test_sites_partitions_alerts_and_drills_are_listed(client: TestClient[Any]) -> None:
     (site,) = client.get("/api/v1/sites").json()
     assert site["unreachable"] == SITE["unreachable"]
     assert client.get("/api/v1/partitions").json() == site["partitions"]
@@ -196,7 +196,7 @@ def test_the_line_is_told(client: TestClient[Any]) -> None:
     assert drill["report"] == "", "its report has no page"
 
 
-def test_one_tenant_is_told_nothing_of_others(client: TestClient[Any]) -> None:
+def test_tenant_scoped_caller_sees_no_site_details_or_foreign_records(client: TestClient[Any]) -> None:
     who = {"x-who": "umbra"}
     assert "127.0.0.1" not in client.get("/api/v1/sites", headers=who).text
     assert client.get("/api/v1/alerts", headers=who).json()[0]["text"] == "STALLED"
@@ -211,8 +211,8 @@ def test_a_body_that_is_too_large_is_refused(client: TestClient[Any]) -> None:
     assert answer.headers["content-type"] == "application/problem+json"
 
 
-def test_jobs_are_known_while_the_sites_are_not(tmp_path: Any) -> None:
-    def away(patience_s: float) -> list[Any]:
+def test_jobs_are_served_while_site_status_is_unavailable(tmp_path: Any) -> None:
+    def away(timeout_s: float) -> list[Any]:
         raise Retry("nobody answers")
 
     case = ApiCase(tmp_path, model_events(), sites=away)
@@ -220,7 +220,7 @@ def test_jobs_are_known_while_the_sites_are_not(tmp_path: Any) -> None:
     with case.client() as client:
         assert client.get("/api/v1/summary").json()["broken"]
         refused = client.get("/api/v1/sites")
-        case.visitors["umbra"] = Visitor("u", "reader", frozenset({"umbra"}))
+        case.principals["umbra"] = Principal("u", "reader", frozenset({"umbra"}))
         assert "nobody answers" not in client.get("/api/v1/sites", headers={"x-who": "umbra"}).text
     assert refused.status_code == 503
     assert refused.json()["detail"] == "nobody answers"
@@ -228,7 +228,9 @@ def test_jobs_are_known_while_the_sites_are_not(tmp_path: Any) -> None:
     case.close()
 
 
-def test_a_check_tells_what_the_other_contracts_make_of_it(client: TestClient[Any], applied: list[Applied]) -> None:
+def test_check_reports_selector_overlap_and_rejects_an_invalid_cron(
+    client: TestClient[Any], applied: list[Applied]
+) -> None:
     applied.clear()
     text = msgspec.json.encode(CONTRACT).decode()
     client.put("/api/v1/contracts", json={"text": text})

@@ -17,7 +17,7 @@ Ask = Callable[..., Any]
 @pytest.fixture(scope="module")
 def chain(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RerunChain]:
     with closing(RerunChain(tmp_path_factory.mktemp("chain"))) as made:
-        made.case.visitor = made.gate.gate.visitor  # type: ignore[method-assign]
+        made.case.principal = made.gate.gate.principal  # type: ignore[method-assign]
         yield made
 
 

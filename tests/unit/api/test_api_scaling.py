@@ -12,7 +12,7 @@ import pytest
 from litestar.testing import TestClient
 
 from finality.api.backend.notes import NoteStore
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.core.job_key import job_key
 from finality.core.notes import Notes, note_key
 from finality.features.scaling.decisions import DECISION, FLEET, Decision, FleetState, Rule
@@ -47,12 +47,12 @@ def client(tmp_path_factory: pytest.TempPathFactory) -> Iterator[TestClient[Any]
     noted = NoteStore()
     now = time.time_ns()
     for name, at in (("primary/etl", 5), ("primary/all", 7)):
-        notes.say(note_key(FLEET, name), msgspec.to_builtins(FleetState(3, "STEADY", at)), now)
-        notes.say(note_key(DECISION, f"{name}/{at}"), msgspec.to_builtins(DECIDED), now)
+        notes.put_note(note_key(FLEET, name), msgspec.to_builtins(FleetState(3, "STEADY", at)), now)
+        notes.put_note(note_key(DECISION, f"{name}/{at}"), msgspec.to_builtins(DECIDED), now)
     noted.take(notes, now)
     fleets = {"etl": FleetOptions(tenants=("acme",)), "all": FleetOptions()}
     case = ApiCase(tmp_path_factory.mktemp("api"), EVENTS, contract=CONTRACT, noted=noted, fleets=fleets)
-    case.visitors |= {name: Visitor(name, "reader", frozenset({name})) for name in ("acme", "umbra")}
+    case.principals |= {name: Principal(name, "reader", frozenset({name})) for name in ("acme", "umbra")}
     case.read()
     with case.client() as client:
         yield client
@@ -81,12 +81,12 @@ def test_each_outcome_counts_once_in_its_second(client: TestClient[Any]) -> None
         assert part["missed"] == phases.count("FAILED"), begin
 
 
-def test_nothing_is_no_success(client: TestClient[Any]) -> None:
+def test_achievement_without_outcomes_has_no_percentage(client: TestClient[Any]) -> None:
     assert achieved(client, "1m", BEGIN - 100)["percent"] is None
     assert achieved(client, contract="another")["percent"] is None
 
 
-def test_a_log_that_is_read_otherwise_says_the_same(client: TestClient[Any], tmp_path: Path) -> None:
+def test_achievement_does_not_depend_on_how_the_log_is_read(client: TestClient[Any], tmp_path: Path) -> None:
     """In other blocks and steps, with a restart in between."""
     other = ApiCase(tmp_path, EVENTS, each=1, contract=CONTRACT)
     for upto in (1, 50, 51, None):
@@ -112,7 +112,7 @@ def test_one_tenant_sees_no_other(client: TestClient[Any]) -> None:
 
 
 @pytest.mark.parametrize("window", ["", "0s", "x", "8d", "1ms", "-1m"])
-def test_a_window_that_is_none_is_refused(client: TestClient[Any], window: str) -> None:
+def test_invalid_window_is_rejected(client: TestClient[Any], window: str) -> None:
     answer = client.get("/api/v1/achievement", params={"window": window})
     assert answer.status_code == 400
     assert "window" in answer.json()["detail"]

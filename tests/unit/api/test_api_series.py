@@ -14,7 +14,7 @@ import pytest
 from litestar.testing import TestClient
 from typer.testing import CliRunner
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.documents import Job
 from finality.api.http.job_responses import job_of
 from finality.api.http.serve import Server
@@ -62,7 +62,7 @@ def case(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApiCase]:
     assert contract is not None
     with closing(ApiCase(tmp_path_factory.mktemp("series"), (), contracts=lambda: [Applied(contract, 1)])) as made:
         index_runs(made.path, RUNS)
-        made.visitors = {"": Visitor("a", "reader", frozenset({"acme"})), "all": Visitor("b", "reader", None)}
+        made.principals = {"": Principal("a", "reader", frozenset({"acme"})), "all": Principal("b", "reader", None)}
         yield made
 
 
@@ -93,7 +93,7 @@ def test_the_status_follows_the_latest_run_by_event_time(client: Client) -> None
     assert page["unproven"] == 1
 
 
-def test_a_series_has_its_figures_and_its_next_run(client: Client) -> None:
+def test_series_has_its_statistics_and_its_next_expected_run(client: Client) -> None:
     rows = {row["name"]: row for row in ask(client, "series")["series"]}
     billing = rows["billing"]
     report = rows["report"]
@@ -177,7 +177,7 @@ def test_the_summary_lists_the_newest_by_event_time(client: Client) -> None:
     assert [[job["name"] for job in row["jobs"]] for row in broken] == [["b9", "s1", "old", "s0"], ["r2"]]
 
 
-def test_a_job_says_what_it_is_everywhere(client: Client, case: ApiCase) -> None:
+def test_job_description_is_the_same_in_list_state_export_and_stream(client: Client, case: ApiCase) -> None:
     key = "acme/airflow/prod/run/b9"
     wanted = {"display_name": "Billing export", "message": MESSAGE, "url": "https://example.com/9", **PAY}
     row = case.jobs.job(key)

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from finality.api.caller_identity import EVERYBODY, Visitor
+from finality.api.caller_identity import EVERYBODY, Principal
 from finality.api.http.change_stream import Changes, stream_of
 from finality.api.http.stream_catch_up import MissedJobs
 from support.api.api_case import ApiCase, model_events
@@ -29,8 +29,8 @@ class Nothing:
 class Reader:
     """One stream, read part by part."""
 
-    def __init__(self, case: ApiCase, last_id: str = "", visitor: Visitor = EVERYBODY) -> None:
-        self.body = stream_of(case.changes, visitor, last_id, MissedJobs(case.jobs))
+    def __init__(self, case: ApiCase, last_id: str = "", principal: Principal = EVERYBODY) -> None:
+        self.body = stream_of(case.changes, principal, last_id, MissedJobs(case.jobs))
         self.jobs: list[dict[str, Any]] = []
         self.id = ""
 
@@ -53,7 +53,7 @@ def latest(case: ApiCase) -> dict[str, int]:
     return {job: number for job, number, kind in said if kind in ("delta", "outcome", "amendment")}
 
 
-def test_a_stream_tells_each_change_and_goes_on_where_it_was(tmp_path: Path) -> None:
+def test_stream_sends_each_change_and_resumes_from_the_last_id(tmp_path: Path) -> None:
     case = ApiCase(tmp_path, model_events(), 1)
     half = len(case.records) // 2
 
@@ -96,8 +96,8 @@ def test_a_stream_has_the_jobs_of_its_tenants_only(tmp_path: Path) -> None:
 
     async def read() -> None:
         case.changes.attach()
-        stranger = Reader(case, "ab@1:0", Visitor("u", "reader", frozenset({"umbra"})))
-        own = Reader(case, "ab@1:0", Visitor("a", "reader", frozenset({"acme"})))
+        stranger = Reader(case, "ab@1:0", Principal("u", "reader", frozenset({"umbra"})))
+        own = Reader(case, "ab@1:0", Principal("a", "reader", frozenset({"acme"})))
         case.read()
         await own.until(max(latest(case).values()))
         await stranger.part()
@@ -110,7 +110,7 @@ def test_a_stream_has_the_jobs_of_its_tenants_only(tmp_path: Path) -> None:
     case.close()
 
 
-def test_an_id_of_another_history_begins_anew() -> None:
+def test_event_id_of_another_log_restarts_the_stream_at_the_head() -> None:
     async def read() -> None:
         changes = Changes()
         changes.attach()
@@ -125,7 +125,7 @@ def test_an_id_of_another_history_begins_anew() -> None:
 
 
 @pytest.mark.slow
-def test_a_stream_that_comes_before_the_log_is_read_goes_on_at_its_place(tmp_path: Path) -> None:
+def test_stream_opened_before_the_log_is_read_resumes_from_its_id(tmp_path: Path) -> None:
     case = ApiCase(tmp_path, model_events(), 1)
     case.read()
     case.changes = Changes()
@@ -146,7 +146,7 @@ def test_a_stream_that_comes_before_the_log_is_read_goes_on_at_its_place(tmp_pat
     case.close()
 
 
-def test_a_stream_ends_with_its_visitors_token(tmp_path: Path) -> None:
+def test_stream_closes_when_the_callers_token_becomes_invalid(tmp_path: Path) -> None:
     case = ApiCase(tmp_path, model_events(), 1)
     known = [True]
 
@@ -163,7 +163,7 @@ def test_a_stream_ends_with_its_visitors_token(tmp_path: Path) -> None:
 
 
 @pytest.mark.sqlite_only
-def test_a_stream_from_before_a_fork_gets_all_that_was_numbered_twice(tmp_path: Path) -> None:
+def test_stream_resumed_across_a_fork_resends_renumbered_entries(tmp_path: Path) -> None:
     case = ApiCase(tmp_path, model_events(), 1)
     case.read()
     numbers = sorted(latest(case).values())

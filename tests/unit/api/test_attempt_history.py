@@ -15,7 +15,7 @@ from finality.api.change_feed import ChangeFeed
 from finality.api.stream.outcome_bloom_filter import OutcomeFilter
 from finality.api.stream.server import SERVICE, Streamed, StreamServer, message
 from finality.client import Attempt, ContractState, Job
-from finality.index.runs import decode_run
+from finality.index.run_merging import decode_run
 from finality.index.write_index import Change
 from finality.runtime.telemetry.http_endpoints import Address
 from support.api.rerun_chain import CHAIN, RerunChain

@@ -5,7 +5,7 @@ from contextlib import closing
 
 import pytest
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.core.contracts.read_yaml import load_contract
 from finality.features.contracts.apply import Applied
 from support.api.api_case import ApiCase
@@ -35,7 +35,7 @@ def client(tmp_path):
         case = ApiCase(
             tmp_path, [EncodedEvent(key.encode(), json.dumps(event).encode())], 1, contracts=lambda: contracts
         )
-    case.visitors["umbra"] = Visitor("u", "reader", frozenset({"umbra"}))
+    case.principals["umbra"] = Principal("u", "reader", frozenset({"umbra"}))
     with closing(case), case.client() as client:
         case.read()
         yield client

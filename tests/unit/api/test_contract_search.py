@@ -18,7 +18,7 @@ from support.api.many_contracts import many_contracts
 def get(tmp_path_factory):
     gate = GateCase()
     with closing(many_contracts(tmp_path_factory.mktemp("index"), 30)) as case, case.client() as client:
-        case.visitor = gate.gate.visitor
+        case.principal = gate.gate.principal
 
         def request(path="contracts/search", role="reader", tenants=None, **params):
             headers = {"authorization": f"Bearer {gate.add(role, tenants).text}"} if role else {}

@@ -73,7 +73,7 @@ def test_the_preview_of_a_monitor_has_no_redacted_text(case):
     assert _past_miss(case.jobs.job(JOB).run, split).what == "host=[redacted]: failed: [redacted]"
 
 
-def test_a_job_has_the_sentence_of_its_message():
+def test_job_describes_unmet_terms_as_notifications_do():
     terms = {"delta": {"runTime": "UNMET"}, "expected": {"runTime": "<= 5m"}, "actual": {"runTime": "6m41s316ms"}}
     entry = run_entry("1", 0, "VIOLATED", phase="SUCCEEDED", due=True, **terms)
     assert job_of_change(change_of_entry(entry, 1)).unmet == ["ran 7 min; the contract allows 5 min"]

@@ -16,7 +16,7 @@ from litestar.exceptions import TooManyRequestsException
 
 from finality.api.backend.backend import Backend
 from finality.api.backend.notes import NoteStore
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.declarations.operation import all_operations
 from finality.api.operations import site
 from finality.api.operations.alerts import create_silence
@@ -30,7 +30,7 @@ from finality.features.folders.read_documents import read_documents
 from finality.features.topics.clusters import is_pattern_allowed
 from finality.formats.document_files import folder_files
 
-TEAM = Visitor("ci", "operator", frozenset({"acme"}))
+TEAM = Principal("ci", "operator", frozenset({"acme"}))
 
 
 def test_each_method_of_the_client_sends_a_valid_request(tmp_path):
@@ -52,7 +52,7 @@ def test_each_method_of_the_client_sends_a_valid_request(tmp_path):
 
 
 @pytest.mark.parametrize("operation", all_operations(), ids=lambda operation: operation.path)
-def test_an_implementation_takes_and_returns_what_its_declaration_says(operation):
+def test_implementation_signature_matches_its_declaration(operation):
     function = resolve_name(operation.implementation)
     declared = inspect.signature(operation.declaration).parameters
     own = list(inspect.signature(function).parameters.values())[2:]
@@ -65,10 +65,10 @@ def test_an_implementation_takes_and_returns_what_its_declaration_says(operation
 
 @pytest.mark.parametrize("operation", all_operations(), ids=lambda operation: operation.path)
 def test_an_implementation_rejects_a_role_below_its_declaration(operation):
-    visitor = MagicMock()
-    visitor.may.return_value = False
+    principal = MagicMock()
+    principal.may.return_value = False
     with pytest.raises(Forbidden, match=f"requires the role {operation.role}"):
-        resolve_name(operation.implementation)(Caller(visitor), None)
+        resolve_name(operation.implementation)(Caller(principal), None)
 
 
 @pytest.mark.parametrize(("is_heavy", "most"), [(False, 8), (True, 2)])

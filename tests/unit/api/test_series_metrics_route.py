@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.features.series_metrics import exposition
 from support.api.api_case import ApiCase
 from support.api.written_runs import HOUR, T0, index_runs, run_entry
@@ -41,7 +41,7 @@ RUNS = [
 def client(tmp_path_factory):
     with closing(ApiCase(tmp_path_factory.mktemp("metrics"), ())) as case:
         index_runs(case.path, RUNS)
-        case.visitors = {"": Visitor("a", "reader", frozenset({"acme"})), "all": Visitor("b", "reader", None)}
+        case.principals = {"": Principal("a", "reader", frozenset({"acme"})), "all": Principal("b", "reader", None)}
         with case.client() as made:
             yield made
 

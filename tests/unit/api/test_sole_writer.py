@@ -37,7 +37,7 @@ class Topic:
         self.reads += 1
         return self.records[0 if start == "beginning" else start :]
 
-    def say(self, kind, ident, says, ends):
+    def put_note(self, kind, ident, says, ends):
         offset = len(self.records)
         self.records.append(Record(0, offset, note_key(kind, ident), encode(Note(str(offset), says, str(ends))), ()))
 
@@ -59,7 +59,7 @@ def test_the_only_process_rarely_reads(monkeypatch):
     topic = Topic(monkeypatch)
 
     async def play():
-        process = OpenRuns(topic.read, topic.say)
+        process = OpenRuns(topic.read, topic.put_note)
         open_by_name = {}
         for number in range(200):
             await ping(topic, process, f"job{number % 3}", open_by_name)
@@ -75,7 +75,7 @@ def test_processes_that_come_and_go_find_each_others_runs(monkeypatch, seed):
     dice = Random(seed)
 
     async def play():
-        processes = [OpenRuns(topic.read, topic.say) for _ in range(2)]
+        processes = [OpenRuns(topic.read, topic.put_note) for _ in range(2)]
         open_by_name = {}
         for _ in range(15):
             main = dice.randrange(2)
@@ -83,7 +83,7 @@ def test_processes_that_come_and_go_find_each_others_runs(monkeypatch, seed):
                 await ping(topic, processes[main], "backup", open_by_name)
                 await topic.sleep(dice.choice([0, 0.05, 5, 12]))
             if dice.random() < 0.3:
-                processes[1 - main] = OpenRuns(topic.read, topic.say)
+                processes[1 - main] = OpenRuns(topic.read, topic.put_note)
             for chosen in (main, 1 - main, main, 1 - main):
                 await ping(topic, processes[chosen], "backup", open_by_name)
 

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.http.change_stream import news_of
 from finality.api.http.tenant_concurrency_limit import SharedSlots
 from finality.api.routes import exports
@@ -25,7 +25,7 @@ from finality.index.job_query import JobQuery
 from support.api.api_case import ApiCase, model_events
 from unit.features.topics.test_source_versions import CONTEXT, version
 
-RED, BLUE = (Visitor(name, "operator", frozenset({name})) for name in ("red", "blue"))
+RED, BLUE = (Principal(name, "operator", frozenset({name})) for name in ("red", "blue"))
 
 
 def test_one_tenant_has_the_whole_limit_and_all_have_at_most_twice_that():
@@ -37,7 +37,7 @@ def test_one_tenant_has_the_whole_limit_and_all_have_at_most_twice_that():
     assert slots.acquire(frozenset("z"))
 
 
-def test_streams(tmp_path):
+def test_stream_limit_does_not_lock_out_other_tenants(tmp_path):
     async def compete(case):
         streams = [news_of(case.changes, RED, "", None) for _ in range(1_001)]
         assert sum([bool(await anext(stream, None)) for stream in streams]) == 1_000
@@ -49,12 +49,12 @@ def test_streams(tmp_path):
         assert case.changes.slots.has_room(RED.tenants)
 
     with closing(ApiCase(tmp_path, ())) as case:
-        case.visitors |= {"r": RED, "b": BLUE}
+        case.principals |= {"r": RED, "b": BLUE}
         asyncio.run(compete(case))
 
 
 @pytest.mark.parametrize("route", ["export", "verify"])
-def test_slow_requests(tmp_path, monkeypatch, route):
+def test_slow_request_limit_does_not_lock_out_other_callers(tmp_path, monkeypatch, route):
     started = Event()
     finish = Event()
     calls = []
@@ -72,7 +72,7 @@ def test_slow_requests(tmp_path, monkeypatch, route):
     with closing(ApiCase(tmp_path, model_events(), verify=work)) as case, ThreadPoolExecutor() as pool:
         case.read()
         key = case.jobs.page(JobQuery(), 1)[0][0].said.job
-        case.visitors["team"] = RED._replace(tenants=frozenset({key.partition("/")[0]}))
+        case.principals["team"] = RED._replace(tenants=frozenset({key.partition("/")[0]}))
         monkeypatch.setattr(case.jobs, "every", work)
         call = ("GET", "/api/v1/jobs.csv") if route == "export" else ("POST", f"/api/v1/jobs/{key}/verify")
         with case.client() as client:
@@ -89,7 +89,7 @@ def test_slow_requests(tmp_path, monkeypatch, route):
 
 
 @pytest.mark.parametrize("kind", [NODES, INTERVENTIONS], ids=["nodes", "interventions"])
-def test_notes(monkeypatch, kind):
+def test_note_limit_does_not_lock_out_other_tenants(monkeypatch, kind):
     monkeypatch.setitem(vars(kind), "limit", kind.limit._replace(maximum=8))
     notes = Notes()
 
@@ -106,7 +106,7 @@ def test_notes(monkeypatch, kind):
             add(tenant, count)
 
 
-def test_rollouts():
+def test_rollout_limit_does_not_lock_out_other_tenants():
     stable = SimpleNamespace(version="1")
     running = {("red", str(number)): None for number in range(20)}
     standing = SimpleNamespace(contracts={("red", "c"): stable, ("blue", "c"): stable}, running=running)
@@ -115,7 +115,7 @@ def test_rollouts():
         stable_of(standing, SimpleNamespace(tenant="red", name="c", version="2"))
 
 
-def test_sources():
+def test_source_limit_does_not_lock_out_other_tenants():
     rows = [version(number, 0, f"s{number}") for number in range(1, 201)]
     catalog = Catalog([*rows, replace(version(201, 0), tenant="blue")], CONTEXT.sites)
     document = Applied(version(300, 0), frozenset()).document

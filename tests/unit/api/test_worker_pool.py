@@ -12,7 +12,7 @@ from litestar.exceptions import TooManyRequestsException
 
 from finality.api.analysis.pool import WorkerPool
 from finality.api.analysis.worker import Budget
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.http.app import build_app
 from finality.core.contracts.check import ContractError
 from finality.core.contracts.contract import compile_contract
@@ -39,7 +39,7 @@ def pool():
 @pytest.fixture
 def case(tmp_path):
     with closing(incident_case(tmp_path, incident_events())) as made:
-        made.visitors["acme"] = Visitor("acme", "reader", frozenset({"acme"}))
+        made.principals["acme"] = Principal("acme", "reader", frozenset({"acme"}))
         yield made
 
 

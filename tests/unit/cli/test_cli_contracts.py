@@ -45,7 +45,7 @@ def test_every_fault_of_a_file_is_a_line_that_editors_jump_to(tmp_path: Path) ->
 
 
 @pytest.mark.parametrize("content", [b"", b"\xff\xfe\x00", b"- 1\n- 2\n", b"{", b"a: b\n" * 300_000])
-def test_what_is_no_contract_is_named(content: bytes, tmp_path: Path) -> None:
+def test_invalid_contract_file_is_reported_with_its_name(content: bytes, tmp_path: Path) -> None:
     (tmp_path / "bad.yaml").write_bytes(content)
     done = finality("contracts", "check", "bad.yaml", folder=tmp_path)
     assert done.code == 2
@@ -54,7 +54,7 @@ def test_what_is_no_contract_is_named(content: bytes, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_rehearsal_of_all_borg_jobs_gives_the_known_outcomes(tmp_path: Path) -> None:
+def test_dry_run_of_all_borg_jobs_gives_the_known_outcomes(tmp_path: Path) -> None:
     words = ("contracts", "dry-run", BORG, SHIPPED / "borg-jobs.csv.gz", "--source", "google-borg")
     done = finality(*words, "--json", folder=tmp_path)
     assert done.code == 0
@@ -66,7 +66,7 @@ def test_a_rehearsal_of_all_borg_jobs_gives_the_known_outcomes(tmp_path: Path) -
     assert Counter(row["outcome"] for row in results) == KNOWN
 
 
-def test_a_rehearsal_for_people_counts_what_is_selected(tmp_path: Path) -> None:
+def test_dry_run_text_output_counts_the_selected_jobs(tmp_path: Path) -> None:
     words = ("contracts", "dry-run", BORG, DATA / "google-borg-2011" / "job-events-rare.csv")
     done = finality(*words, folder=tmp_path)
     assert done.code == 0
@@ -74,7 +74,7 @@ def test_a_rehearsal_for_people_counts_what_is_selected(tmp_path: Path) -> None:
     assert "45 of 45 jobs selected by borg; 0 records rejected" in done.err
 
 
-def test_a_rehearsal_judges_run_times_of_local_times_once_their_zone_is_named(tmp_path: Path) -> None:
+def test_dry_run_evaluates_run_times_of_local_times_only_with_a_zone(tmp_path: Path) -> None:
     contract = "apiVersion: finality.dev/v1alpha1\nkind: StatefulJob\nmetadata: {name: short, tenant: default}\n"
     (tmp_path / "short.yaml").write_text(
         contract + "spec: {targetState: {phase: SUCCEEDED}, limits: {runTime: 365d}, settle: none}\n"
@@ -86,7 +86,7 @@ def test_a_rehearsal_judges_run_times_of_local_times_once_their_zone_is_named(tm
     assert known["SATISFIED"] == 22
 
 
-def test_the_model_runs_end_as_a_person_wrote_it_down_in_any_company(tmp_path: Path) -> None:
+def test_model_runs_give_the_expected_outcomes_together_and_alone(tmp_path: Path) -> None:
     """Together and each alone: so it does not matter how many partitions share them."""
     events = (SHIPPED / "models.ndjson").read_text("utf-8").splitlines(keepends=True)
     truth = truth_of_table((SHIPPED / "models.expected.tsv").read_text("utf-8"))
@@ -101,7 +101,7 @@ def test_the_model_runs_end_as_a_person_wrote_it_down_in_any_company(tmp_path: P
         assert rejected == 0
 
 
-def test_outcomes_of_jobs_that_a_contract_does_not_select_are_not_its_own(tmp_path: Path) -> None:
+def test_dry_run_excludes_jobs_that_the_contract_does_not_select(tmp_path: Path) -> None:
     models = SHIPPED / "contracts" / "models.yaml"
     log = DATA / "slurm" / "sacct.log"
     done = finality("contracts", "dry-run", models, log, "--json", folder=tmp_path)
@@ -145,7 +145,7 @@ def rehearsed(tmp_path: Path) -> Path:
 
 
 @pytest.mark.parametrize("contracts", ["all", "all/a.yaml"])
-def test_a_rehearsal_takes_several_contracts_and_lists_what_falls_short(rehearsed: Path, contracts: str) -> None:
+def test_dry_run_accepts_several_contracts_and_lists_violations(rehearsed: Path, contracts: str) -> None:
     words = ("contracts", "dry-run", contracts, "jobs.txt", "--zone", "UTC")
     people = finality(*words, folder=rehearsed)
     assert [line.split() for line in people.out.splitlines()][:4] == [
@@ -163,13 +163,13 @@ def test_a_rehearsal_takes_several_contracts_and_lists_what_falls_short(rehearse
 
 
 @pytest.mark.parametrize(("outcomes", "code"), [("VIOLATED,UNPROVEN", 1), ("expired", 0), ("OPEN", 1), ("FAILED", 2)])
-def test_a_rehearsal_is_a_gate(rehearsed: Path, outcomes: str, code: int) -> None:
+def test_fail_on_option_sets_the_dry_run_exit_code(rehearsed: Path, outcomes: str, code: int) -> None:
     done = finality("contracts", "dry-run", "all", "jobs.txt", "--fail-on", outcomes, folder=rehearsed)
     assert done.code == code
     assert ("'FAILED' is not a valid outcome; use SATISFIED" in done.err) == (code == 2)
 
 
-def test_a_misspelt_source_and_a_name_given_twice_are_told(tmp_path: Path) -> None:
+def test_misspelt_source_and_duplicate_name_are_reported(tmp_path: Path) -> None:
     (tmp_path / "a.yaml").write_text(contract_text("one", "openlinage") + "---\n" + contract_text("two", "my-own"))
     (tmp_path / "b.yaml").write_text(contract_text("two", "dbt"))
     warned = finality("contracts", "check", "a.yaml", folder=tmp_path)

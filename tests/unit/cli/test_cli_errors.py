@@ -51,7 +51,7 @@ def one_line(done: CommandResult) -> str:
         (("sources", "check", "--limit", "-1", "file"), "--limit"),
     ],
 )
-def test_wrong_usage_is_2_with_a_suggestion(words: tuple[str, ...], says: str, tmp_path: Path) -> None:
+def test_usage_error_exits_with_2_and_a_suggestion(words: tuple[str, ...], says: str, tmp_path: Path) -> None:
     done = finality(*words, folder=tmp_path)
     assert done.code == 2, done
     assert says in one_line(done), done
@@ -65,14 +65,14 @@ def test_a_bare_group_shows_its_help_once(words: tuple[str, ...], tmp_path: Path
 
 
 @pytest.mark.parametrize("words", [("jobs", "list"), ("verify",), ("setup", "check"), ("run", "ingest", "--wait", "0")])
-def test_no_site_at_all_is_3(words: tuple[str, ...], tmp_path: Path) -> None:
+def test_missing_site_exits_with_3(words: tuple[str, ...], tmp_path: Path) -> None:
     done = finality(*words, folder=tmp_path)
     assert done.code == 3, done
     assert "finality stack up" in one_line(done), done
 
 
 @pytest.mark.parametrize("words", [("setup", "check"), ("verify",)])
-def test_brokers_that_cannot_be_reached_are_3(words: tuple[str, ...], tmp_path: Path) -> None:
+def test_unreachable_brokers_exit_with_3(words: tuple[str, ...], tmp_path: Path) -> None:
     (tmp_path / "sites.toml").write_text(CONTEXT)
     done = finality("--config", "sites.toml", *words, folder=tmp_path)
     assert done.code == 3, done
@@ -89,7 +89,7 @@ def test_brokers_that_cannot_be_reached_are_3(words: tuple[str, ...], tmp_path: 
         ("", "no site"),
     ],
 )
-def test_a_wrong_context_is_2_and_names_the_place(text: str, says: str, tmp_path: Path) -> None:
+def test_invalid_configuration_exits_with_2_and_shows_the_location(text: str, says: str, tmp_path: Path) -> None:
     (tmp_path / "sites.toml").write_text(text)
     done = finality("jobs", "list", folder=tmp_path, FINALITY_CONFIG="sites.toml")
     line = one_line(done)
@@ -116,7 +116,7 @@ def test_the_trace_is_shown_with_debug_only(tmp_path: Path) -> None:
     ],
     ids=["absent", "empty", "junk", "prose", "bare-json", "torn-gzip"],
 )
-def test_a_file_that_cannot_be_mapped_is_one_line(content: bytes | None, code: int, says: str, tmp_path: Path) -> None:
+def test_unmappable_file_gives_a_one_line_error(content: bytes | None, code: int, says: str, tmp_path: Path) -> None:
     name = "events.gz" if content and content[:2] == b"\x1f\x8b" else "events.ndjson"
     if content is not None:
         (tmp_path / name).write_bytes(content)
@@ -127,7 +127,7 @@ def test_a_file_that_cannot_be_mapped_is_one_line(content: bytes | None, code: i
     assert name in line, done
 
 
-def test_a_folder_without_what_was_asked_for_is_one_line(tmp_path: Path) -> None:
+def test_folder_without_usable_files_gives_a_one_line_error(tmp_path: Path) -> None:
     (tmp_path / "folder").mkdir()
     done = finality("sources", "check", "folder", folder=tmp_path)
     assert done.code == 3, done
@@ -137,7 +137,7 @@ def test_a_folder_without_what_was_asked_for_is_one_line(tmp_path: Path) -> None
     assert "no contracts in this folder" in one_line(done), done
 
 
-def test_rehearsals_name_what_is_wrong(tmp_path: Path) -> None:
+def test_dry_run_reports_invalid_input_in_one_line(tmp_path: Path) -> None:
     (tmp_path / "short.yaml").write_text(CONTRACT)
     (tmp_path / "bad.yaml").write_text(CONTRACT.replace("targetState", "targetStat"))
     log = DATA / "slurm" / "sacct.log"
@@ -152,7 +152,7 @@ def test_rehearsals_name_what_is_wrong(tmp_path: Path) -> None:
         assert (done.code, says in one_line(done)) == (code, True), done
 
 
-def test_a_reader_who_leaves_early_is_no_error(tmp_path: Path) -> None:
+def test_closed_stdout_pipe_is_not_an_error(tmp_path: Path) -> None:
     path = DATA / "kubernetes" / "objects.ndjson"
     words = [sys.executable, "-m", "finality", "sources", "check", "--json", str(path)]
     with subprocess.Popen(words, cwd=tmp_path, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
@@ -166,7 +166,7 @@ def test_a_reader_who_leaves_early_is_no_error(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("coding", ["ascii", "latin-1", "utf-8"])
-def test_a_terminal_that_lacks_letters_gets_them_as_json_escapes_them(tmp_path: Path, coding: str) -> None:
+def test_characters_outside_the_terminal_encoding_are_json_escaped(tmp_path: Path, coding: str) -> None:
     event = {"job": "a/canonical/b/c/d", "phase": "FAILED", "word": "caf\u00e9 \U0001f600"}
     (tmp_path / "jobs.json").write_text(json.dumps(event))
     for words in ((), ("--json",)):

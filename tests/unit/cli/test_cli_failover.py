@@ -35,11 +35,11 @@ class Call(NamedTuple):
     dry_run: bool
 
 
-Run = Callable[..., tuple[Result, list[Call]]]
+RunCommand = Callable[..., tuple[Result, list[Call]]]
 
 
 @pytest.fixture
-def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
+def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> RunCommand:
     """Runs `finality site ...` with the real precondition checks, against two sites that exist only in memory."""
     path = tmp_path / "finality.toml"
     path.write_text(CONFIGURATION)
@@ -70,7 +70,7 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
         ("failover", "--forced", ("--to", "dr", "--accept-fork", "--wait", "5", "--dry-run", "--json")),
     ],
 )
-def test_the_command_matches_takeover(site: Run, command: str, flag: str, options: tuple[str, ...]) -> None:
+def test_the_command_matches_takeover(site: RunCommand, command: str, flag: str, options: tuple[str, ...]) -> None:
     new, new_calls = site(command, *options)
     old, old_calls = site("takeover", flag, *options)
     assert new.exit_code == 0, new.output
@@ -82,7 +82,7 @@ def test_the_command_matches_takeover(site: Run, command: str, flag: str, option
 @pytest.mark.parametrize(
     ("arguments", "kind"), [(("switchover",), "planned"), (("failover", "--accept-fork"), "forced")]
 )
-def test_the_other_site_becomes_active(site: Run, arguments: tuple[str, ...], kind: str) -> None:
+def test_the_other_site_becomes_active(site: RunCommand, arguments: tuple[str, ...], kind: str) -> None:
     document = json.loads(site(*arguments, "--json")[0].stdout)
     assert document["kind"] == kind
     assert document["from"] == "primary"
@@ -90,7 +90,7 @@ def test_the_other_site_becomes_active(site: Run, arguments: tuple[str, ...], ki
     assert document["epoch"] == 2
 
 
-def test_failover_requires_fencing_or_an_accepted_fork(site: Run) -> None:
+def test_failover_requires_fencing_or_an_accepted_fork(site: RunCommand) -> None:
     result, _ = site("failover")
     assert isinstance(result.exception, UsageError)
     assert "--fenced" in str(result.exception)
@@ -109,7 +109,7 @@ def test_failover_requires_fencing_or_an_accepted_fork(site: Run) -> None:
     ],
     ids=" ".join,
 )
-def test_an_option_that_does_not_apply_is_rejected(site: Run, arguments: tuple[str, ...]) -> None:
+def test_an_option_that_does_not_apply_is_rejected(site: RunCommand, arguments: tuple[str, ...]) -> None:
     result, calls = site(*arguments)
     assert result.exit_code == 2
     assert calls == []

@@ -24,7 +24,7 @@ def _configured(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("_configured")
-def test_people_read_what_is_owed_and_how_to_pay_it(
+def test_text_report_lists_missing_records_and_the_recovery_command(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     sites = forked()
@@ -44,7 +44,7 @@ def test_people_read_what_is_owed_and_how_to_pay_it(
 
 
 @pytest.mark.usefixtures("_configured")
-def test_what_only_the_old_site_has_is_kept_with_its_bytes(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_save_option_writes_unreplicated_records_with_their_bytes(monkeypatch: pytest.MonkeyPatch) -> None:
     sites = forked()
 
     def told(context: object, epoch: int, keep: Keep, progress, in_order) -> tuple[dict[str, Any], str]:

@@ -109,7 +109,7 @@ def test_help_fits_and_shows_an_example(words: tuple[str, ...]) -> None:
 
 
 @pytest.mark.parametrize("words", ALL, ids=lambda words: " ".join(words) or "finality")
-def test_every_option_says_what_it_is(words: tuple[str, ...]) -> None:
+def test_every_option_has_help_text(words: tuple[str, ...]) -> None:
     assert [parameter.name for parameter in command_of(words).params if not getattr(parameter, "help", "")] == []
 
 
@@ -175,7 +175,7 @@ def test_colours_are_for_terminals_and_can_be_turned_off(tmp_path: Path) -> None
 
 
 @pytest.mark.slow
-def test_long_work_shows_how_far_it_is_and_leaves_no_trace(tmp_path: Path) -> None:
+def test_long_command_shows_progress_and_clears_it(tmp_path: Path) -> None:
     words = [
         sys.executable,
         "-m",

@@ -14,7 +14,7 @@ voters = ["r1", "r2"]
 """
 
 
-def test_status_says_what_it_cannot_reach(tmp_path: Path) -> None:
+def test_status_reports_unreachable_servers(tmp_path: Path) -> None:
     (tmp_path / "site.toml").write_text(AWAY)
     done = finality("--config", "site.toml", "site", "status", "--json", folder=tmp_path)
     assert done.code == 3, done
@@ -32,7 +32,7 @@ def test_status_names_the_outputs_that_are_turned_off(tmp_path: Path) -> None:
     assert "this configuration turns off outputs.deltas, outputs.outcomes; " in done.out
 
 
-def test_the_plan_of_topics_and_rights_needs_no_server(tmp_path: Path) -> None:
+def test_setup_plan_needs_no_server(tmp_path: Path) -> None:
     (tmp_path / "site.toml").write_text(AWAY)
     done = finality("--config", "site.toml", "setup", "plan", "--json", folder=tmp_path)
     assert done.code == 0, done

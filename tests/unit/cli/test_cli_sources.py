@@ -72,7 +72,7 @@ def deciding_phase(phases: list[str]) -> str:
 
 
 @pytest.mark.slow
-def test_all_jobs_of_the_shipped_borg_sample(tmp_path: Path) -> None:
+def test_shipped_borg_sample_matches_its_truth_table(tmp_path: Path) -> None:
     path = SHIPPED / "borg-jobs.csv.gz"
     document = checked(path, tmp_path)
     assert {job["id"]: job["phase"] for job in document["jobs"]} == borg_truth(path, 2, code=3)
@@ -80,14 +80,14 @@ def test_all_jobs_of_the_shipped_borg_sample(tmp_path: Path) -> None:
     assert document["records"] == {"total": 158_120, "unknown": 0, "rejected": 0, "duplicates": 0}
 
 
-def test_rare_borg_jobs(tmp_path: Path) -> None:
+def test_rare_borg_jobs_match_their_truth_table(tmp_path: Path) -> None:
     path = DATA / "google-borg-2011" / "job-events-rare.csv"
     document = checked(path, tmp_path)
     assert {job["id"]: job["phase"] for job in document["jobs"]} == borg_truth(path, 2, code=3)
 
 
 @pytest.mark.slow
-def test_borg_tasks(tmp_path: Path) -> None:
+def test_borg_tasks_match_their_truth_table(tmp_path: Path) -> None:
     path = DATA / "google-borg-2011" / "task-events.csv.gz"
     document = checked(path, tmp_path)
     assert {job["id"]: job["phase"] for job in document["jobs"]} == borg_truth(path, 2, 3, code=5)
@@ -102,7 +102,7 @@ def test_borg_tasks(tmp_path: Path) -> None:
     ],
     ids=["jobs", "rare jobs", "tasks"],
 )
-def test_people_are_told_how_the_borg_jobs_ended(
+def test_text_output_counts_borg_jobs_by_phase(
     path: Path, id_columns: tuple[int, ...], code: int, tmp_path: Path
 ) -> None:
     done = finality("sources", "check", path, "--limit", "1", folder=tmp_path)
@@ -112,13 +112,13 @@ def test_people_are_told_how_the_borg_jobs_ended(
     assert done.err.splitlines()[0] == f"{truth.total()} jobs ({told}); 1 shown"
 
 
-def test_slurm_jobs(tmp_path: Path) -> None:
+def test_slurm_jobs_match_their_truth_table(tmp_path: Path) -> None:
     document = checked(DATA / "slurm" / "sacct.log", tmp_path)
     truth = {row["job_id"]: (row["expected"], row["reason"]) for row in read_table(DATA / "slurm" / "expected.tsv")}
     assert {job["id"]: (job["phase"], job["reason"]) for job in document["jobs"]} == truth
 
 
-def test_openlineage_runs(tmp_path: Path) -> None:
+def test_openlineage_runs_match_their_truth_table(tmp_path: Path) -> None:
     document = checked(DATA / "openlineage" / "events.ndjson.gz", tmp_path)
     rows = read_table(DATA / "openlineage" / "runs.expected.tsv")
     found = {job["key"]: wording(job) for job in document["jobs"]}
@@ -127,7 +127,7 @@ def test_openlineage_runs(tmp_path: Path) -> None:
     assert document["records"]["duplicates"] == sum(int(row["events"]) - int(row["distinct_events"]) for row in rows)
 
 
-def test_dbt_nodes_and_invocations(tmp_path: Path) -> None:
+def test_dbt_nodes_and_invocations_match_their_truth_tables(tmp_path: Path) -> None:
     document = checked(DATA / "dbt" / "structured-logs.jsonl.gz", tmp_path)
     nodes = read_table(DATA / "dbt" / "nodes.expected.tsv")
     streams = read_table(DATA / "dbt" / "streams.expected.tsv")
@@ -136,7 +136,7 @@ def test_dbt_nodes_and_invocations(tmp_path: Path) -> None:
     assert told(document) == truth
 
 
-def test_temporal_histories(tmp_path: Path) -> None:
+def test_temporal_histories_match_their_truth_table(tmp_path: Path) -> None:
     document = checked(DATA / "temporal" / "histories.ndjson.gz", tmp_path)
     rows = read_table(DATA / "temporal" / "expected.tsv")
     assert told(document) == {row["run_id"]: row["expected"] for row in rows if row["run_id"]}
@@ -144,7 +144,7 @@ def test_temporal_histories(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["github", "gitlab", "jenkins", "kubernetes"])
-def test_jobs_of_sample_records(name: str, tmp_path: Path) -> None:
+def test_sample_records_match_their_truth_tables(name: str, tmp_path: Path) -> None:
     (recorded,) = (one for one in SETS if one.source == name)
     document = checked(recorded.files[0], tmp_path, *map(str, recorded.files[1:]))
     rows = read_table(recorded.files[0].parent / "jobs.expected.tsv")
@@ -152,7 +152,7 @@ def test_jobs_of_sample_records(name: str, tmp_path: Path) -> None:
     assert found == {row["job"]: row["expected"] for row in rows}
 
 
-def test_what_a_contract_can_judge_is_told_by_source_and_kind(tmp_path: Path) -> None:
+def test_available_evidence_is_reported_by_source_and_kind(tmp_path: Path) -> None:
     runs, tasks = checked(DATA / "openlineage" / "events.ndjson.gz", tmp_path)["evidence"]
     rows = read_table(DATA / "openlineage" / "runs.expected.tsv")
     ended = [row for row in rows if row["expected"] in ("SUCCEEDED", "FAILED") and "/run/" in openlineage_job(row)]
@@ -168,7 +168,7 @@ def test_what_a_contract_can_judge_is_told_by_source_and_kind(tmp_path: Path) ->
     assert nodes["metrics"] == {"execution_time_s": 39, "failures": 39, "rows_affected": 29}
 
 
-def test_a_pinned_source_says_the_same_as_the_one_that_was_found(tmp_path: Path) -> None:
+def test_explicit_source_gives_the_same_result_as_detection(tmp_path: Path) -> None:
     path = DATA / "slurm" / "sacct.log"
     assert checked(path, tmp_path, "--source", "slurm") == checked(path, tmp_path)
 
@@ -182,7 +182,7 @@ def test_a_file_given_twice_changes_no_job(tmp_path: Path) -> None:
     assert twice["records"]["duplicates"] == records["duplicates"] + records["total"] - records["rejected"]
 
 
-def test_the_table_for_people_is_whole(tmp_path: Path) -> None:
+def test_text_table_is_not_truncated(tmp_path: Path) -> None:
     done = finality("sources", "check", DATA / "dbt" / "structured-logs.jsonl.gz", folder=tmp_path)
     assert done.code == 0
     lines = done.out.splitlines()
@@ -193,7 +193,7 @@ def test_the_table_for_people_is_whole(tmp_path: Path) -> None:
     assert "51 jobs (FAILED 6, SUCCEEDED 45); 20 shown" in done.err
 
 
-def test_words_of_a_hostile_file_cannot_steer_the_terminal(tmp_path: Path) -> None:
+def test_terminal_escape_sequences_in_a_file_are_not_printed(tmp_path: Path) -> None:
     path = tmp_path / "events.ndjson"
     path.write_text(
         '{"job":"default/canonical/default/job/1","phase":"FAILED","word":"\\u001b]0;owned\\u0007 [bold]x"}\n'
@@ -212,7 +212,7 @@ def test_the_list_names_every_source(tmp_path: Path) -> None:
     assert all(f"\n{source.name}\n" in "\n" + people.out for source in SOURCES)
 
 
-def test_a_refused_record_is_named_with_its_place_and_what_is_wrong(tmp_path: Path) -> None:
+def test_rejected_record_is_reported_with_its_line_and_reason(tmp_path: Path) -> None:
     lines = ('{"job":"a/b/c/d/1","phase":"SUCCEEDED"}', '{"job":"a/b/c/d/2","phase":"DONE"}', '{"job":"a/b')
     (tmp_path / "events.ndjson").write_text("\n".join(lines))
     document = checked(tmp_path / "events.ndjson", tmp_path)
@@ -222,7 +222,7 @@ def test_a_refused_record_is_named_with_its_place_and_what_is_wrong(tmp_path: Pa
     assert "rejected: BAD_EVENT (1), first events.ndjson:2: phase is" in people.err
 
 
-def test_local_times_count_once_their_zone_is_named(tmp_path: Path) -> None:
+def test_local_times_are_used_only_when_a_zone_is_given(tmp_path: Path) -> None:
     path = DATA / "slurm" / "sacct.log"
     (without,), (within,) = (checked(path, tmp_path, *words)["evidence"] for words in ((), ("--zone", "Europe/Berlin")))
     assert without["runTime"] == 0

@@ -28,7 +28,7 @@ def bad(tmp_path: Path) -> Path:
     return path
 
 
-def test_a_sound_contract_is_named_with_its_version(good: Path) -> None:
+def test_valid_contract_is_printed_with_its_version(good: Path) -> None:
     result = CliRunner().invoke(app, ["check", str(good)])
     assert result.exit_code == 0
     assert result.stdout.startswith(f"{good}: nightly-etl ")
@@ -54,7 +54,7 @@ def test_json_is_one_document_with_every_fault(good: Path, bad: Path) -> None:
 
 
 @pytest.mark.parametrize(("content", "reason"), [(b"a" * 300_000, "longer than"), (b"a\nb\xff", ":2: .*not UTF-8")])
-def test_a_file_that_is_no_text_of_a_contracts_size_is_a_fault(tmp_path: Path, content: bytes, reason: str) -> None:
+def test_non_text_or_oversized_file_is_a_fault(tmp_path: Path, content: bytes, reason: str) -> None:
     path = tmp_path / "x.yaml"
     path.write_bytes(content)
     result = CliRunner().invoke(app, ["check", str(path)])
@@ -62,7 +62,7 @@ def test_a_file_that_is_no_text_of_a_contracts_size_is_a_fault(tmp_path: Path, c
     assert re.search(reason, result.stdout)
 
 
-def test_a_file_that_cannot_be_read_is_a_dependency(tmp_path: Path) -> None:
+def test_unreadable_file_raises_a_dependency_error(tmp_path: Path) -> None:
     result = CliRunner().invoke(app, ["check", str(tmp_path / "none.yaml")])
     assert isinstance(result.exception, DependencyError)
 

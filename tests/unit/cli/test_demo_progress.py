@@ -39,7 +39,7 @@ def running(monkeypatch):
     ("positions", "published", "is_still"),
     [((2, 2), 0, False), ((3, 3), 101, False), ((4, 3), 201, True), ((9, 9), 201, True)],
 )
-def test_it_shows_the_certified_events_and_sees_when_none_is_left(running, positions, published, is_still):
+def test_progress_counts_certified_events_and_detects_idleness(running, positions, published, is_still):
     for partition, position in enumerate(positions):
         running.tips[partition].position = position
     running.demo._look(0)

@@ -22,15 +22,15 @@ NOW = 1_773_150_000 * 10**9  # 2026-03-10 13:40 UTC
         ("2026-03-10T14:30:05.250+01:00", "2026-03-10 13:30:05Z"),
     ],
 )
-def test_it_is_read(text: str, shown: str) -> None:
+def test_relative_and_absolute_times_are_parsed(text: str, shown: str) -> None:
     assert show_moment(moment_of(text, NOW)) == shown
 
 
 @pytest.mark.parametrize("text", ["yesterday", "2", "-2h", "2026-13-01", "1773150000"])
-def test_anything_else_is_one_line_that_shows_how_to_write_it(text: str) -> None:
+def test_invalid_time_gives_an_error_with_examples(text: str) -> None:
     with pytest.raises(UsageError, match=r"such as 2h, 1d12h, 2026-03-10"):
         moment_of(text, NOW)
 
 
-def test_no_time_of_a_source_is_too_odd_to_be_shown() -> None:
+def test_out_of_range_time_is_shown_in_nanoseconds() -> None:
     assert show_moment(10**30) == f"{10**30} ns"

@@ -83,7 +83,7 @@ def test_make_has_the_targets_that_people_rely_on() -> None:
         assert re.search(rf"^{target}:", makefile, re.M), target
 
 
-def test_the_demo_s_output_is_of_a_run_that_was_right() -> None:
+def test_documented_demo_output_matches_the_golden_file() -> None:
     """The very screen that the test of the demo records, with that run's figures."""
     (shown,) = re.findall(r"^## What the demo shows\n.*?^```text\n(.*?)^```$", DEMO_PAGE, re.M | re.S)
     golden, seen = golden_and_actual("demo", shown)

@@ -25,7 +25,7 @@ def shown(folder: Path, *sessions: tuple[str, ...]) -> str:
     return text
 
 
-def test_a_failed_start_is_as_recorded(tmp_path: Path) -> None:
+def test_failed_start_output_matches_the_golden_file(tmp_path: Path) -> None:
     with socket.socket() as holder:
         holder.bind(("127.0.0.1", 0))
         holder.listen()
@@ -35,7 +35,7 @@ def test_a_failed_start_is_as_recorded(tmp_path: Path) -> None:
     assert golden == seen
 
 
-def test_a_contract_s_faults_are_as_recorded(tmp_path: Path) -> None:
+def test_contract_fault_output_matches_the_golden_file(tmp_path: Path) -> None:
     text = (SHIPPED / "contracts" / "models.yaml").read_text("utf-8")
     for right, wrong in (("≥ 0.92", "good"), ("1200 req/s", "1200 rps"), ("3h", "3 hrs"), ("deadline:", "deadlin:")):
         assert right in text

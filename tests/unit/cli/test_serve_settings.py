@@ -116,7 +116,7 @@ def test_messages_link_to_the_local_dashboard_unless_the_file_has_a_link(site):
 
 
 @pytest.mark.parametrize("words", [["serve", "--private"], ["serve", "--local-port", "9000"], ["backup", "copy"]])
-def test_what_needs_a_local_site_says_so(site, tmp_path, words):
+def test_local_only_commands_and_options_require_a_local_site(site, tmp_path, words):
     refused = finality(*words, folder=tmp_path)
     assert refused.code == 2
     assert "--local" in refused.err
@@ -138,7 +138,7 @@ def test_the_file_of_another_user_is_ignored(site, monkeypatch):
     assert "belongs to another user" in site.lines[0][0]
 
 
-def test_a_file_that_becomes_writable_is_read_by_nobody_and_drops_no_setting(site):
+def test_file_that_becomes_world_writable_is_not_loaded(site):
     write()
     site.start()
     write('[alerts]\nquiet = "9m"\n', 0o666)
@@ -204,7 +204,7 @@ def test_a_receiver_passes_its_test_only_once_the_server_has_it(site, tmp_path):
         loaded.append(site.settings.load())
         done = finality("alerts", "test", "chat", folder=tmp_path)
         assert done.code == 0, done
-        assert [word for word, _ in slack.told] == ["opened", "resolved"], done
+        assert [word for word, _ in slack.notifications] == ["opened", "resolved"], done
         assert "which uses the settings in finality.toml" in done.err
         write(f'[alerts.receivers.chat]\nkind = "slack"\nurl = "{slack.url}"\nkey = "xoxb-1"\nallow.acme = ["#jobs"]\n')
         loaded.append(site.settings.load())
@@ -226,4 +226,4 @@ def test_a_receiver_can_be_tested_without_a_token_for_a_server_that_requires_one
         site.settings.record_url(f"http://{server.address}")
         done = finality("alerts", "test", "chat", folder=tmp_path)
         assert done.code == 0, done
-        assert [word for word, _ in slack.told] == ["opened", "resolved"], done
+        assert [word for word, _ in slack.notifications] == ["opened", "resolved"], done

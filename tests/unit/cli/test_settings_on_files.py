@@ -56,7 +56,7 @@ def test_a_file_gets_the_keys_and_times_that_ingest_would_give(
     ],
     ids=["canonical", "openlineage", "cdevents"],
 )
-def test_every_source_that_takes_a_zone_names_it_when_it_is_missing(tmp_path: Path, record: object) -> None:
+def test_every_source_with_a_zone_setting_warns_when_it_is_missing(tmp_path: Path, record: object) -> None:
     (tmp_path / "events.json").write_text(json.dumps(record))
     for zone, warnings in (("", 1), ("UTC", 0)):
         records = FileRecords([tmp_path / "events.json"], zone=zone)

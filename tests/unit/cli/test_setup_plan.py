@@ -13,7 +13,7 @@ from support.tree import ROOT
 AGAIN = "finality --config deploy/compose/host.toml setup plan --json > deploy/helm/files/plan.json"
 
 
-def test_topics_and_rights_for_whoever_creates_them(tmp_path: Path) -> None:
+def test_plan_lists_topics_and_acls(tmp_path: Path) -> None:
     (tmp_path / "own.toml").write_text(
         'namespace = "own"\n[sites.primary.kafka]\n"bootstrap.servers" = "127.0.0.1:1"\n'
     )

@@ -27,13 +27,13 @@ def on_terminal(monkeypatch, capsys):
 
 
 @pytest.mark.parametrize("unmet", ["phase", "metrics.accuracy, metrics.rows, phase, predicates.enough_rows, runTime"])
-def test_a_job_s_key_is_whole(unmet, on_terminal):
+def test_job_key_is_not_truncated(unmet, on_terminal):
     [line] = on_terminal((KEY, "SUCCEEDED", "SATISFIED", unmet))
     assert line.startswith(f"{KEY}  SUCCEEDED  SATISFIED  ")
     assert len(line) <= COLUMNS
 
 
-def test_remarks_give_way_before_the_key_does(on_terminal):
+def test_remarks_are_truncated_before_the_key(on_terminal):
     [line] = on_terminal((KEY, "2026-03-10 02:30", "SUCCEEDED", "VIOLATED", "metrics.accuracy, metrics.throughput"))
     assert line.startswith(f"{KEY}  2026-03-10 02:30  SUCCEEDED  VIOLATED  ")
     assert len(line) == COLUMNS
@@ -45,11 +45,11 @@ def test_a_key_that_is_longer_than_the_table_is_cut_in_its_middle(on_terminal):
     assert line.startswith(KEY[:10])
 
 
-def test_two_jobs_never_look_alike(on_terminal):
+def test_truncation_never_makes_two_keys_identical(on_terminal):
     keys = [f"{KEY}/{middle}/{KEY}/{KEY}" for middle in ("scoring", "training")]
     assert [line.split()[0] for line in on_terminal(*[(key, "FAILED") for key in keys])] == keys
 
 
-def test_nothing_is_cut_where_programs_read(capsys):
+def test_piped_output_is_not_truncated(capsys):
     show_table(("job", "not met"), [(KEY * 5, "x" * 200), ("a", "b")])
     assert capsys.readouterr().out.splitlines()[1] == f"{KEY * 5}  {'x' * 200}"

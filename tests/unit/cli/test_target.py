@@ -31,7 +31,7 @@ def problem(status, **fields):
     return FixedResponseServer(status, json.dumps({"title": "", "status": status, "detail": "no", **fields}).encode())
 
 
-def test_the_url_counts_only_without_a_site_and_the_option_always(tmp_path):
+def test_url_variable_applies_only_without_a_site_and_api_option_always(tmp_path):
     with FixedResponseServer(200, b"[]") as api:
         variables = {"FINALITY_URL": api.url, "FINALITY_TOKEN": "one"}
         assert run("alerts list", **variables)[0] == 0
@@ -62,7 +62,7 @@ def test_an_error_has_its_exit_code_and_stays_text(status, fields, code, text):
     assert text in output, output
 
 
-def test_a_released_use_of_the_option_keeps_its_exit_code():
+def test_report_with_api_option_keeps_its_released_exit_code():
     with problem(401) as api:
         assert [run(f"report --api {api.url}")[0], run("report", FINALITY_URL=api.url)[0]] == [1, 2]
 

@@ -31,7 +31,7 @@ command_line()(["run", "scaler", "--help"])
 
 
 @pytest.mark.slow
-def test_every_command_is_there() -> None:
+def test_commands_load_without_optional_extras() -> None:
     done = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True, check=False, timeout=300)
     assert done.returncode == 0, done.stderr
     assert "Run one service in the foreground" in done.stdout

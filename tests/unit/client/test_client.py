@@ -52,7 +52,7 @@ def client(api: ServedApi) -> Finality:
     return Finality(api.url + "/", token=f"{TOKEN}\n")
 
 
-def test_a_program_that_imports_it_loads_the_standard_library_and_msgspec_alone() -> None:
+def test_client_imports_only_the_standard_library_and_msgspec() -> None:
     client = loaded("finality.client")
     rooms = {name.split(".")[1] for name in client if name.startswith("finality.")}
     assert rooms == {"api", "client", "clock", "core", "features", "formats", "old_names"}
@@ -70,7 +70,9 @@ def loaded(module: str) -> set[str]:
     )
 
 
-def test_answers_are_typed_and_whole(api: ServedApi, client: Finality, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_responses_are_typed_and_complete_across_pages(
+    api: ServedApi, client: Finality, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("finality.client.finality._PAGE", 3)
     jobs = list(client.jobs())
     said = {str(entry.decoded()["job"]) for entry in api.entries() if "job" in entry.decoded()}
@@ -91,15 +93,15 @@ def test_answers_are_typed_and_whole(api: ServedApi, client: Finality, monkeypat
 
 
 @pytest.mark.parametrize("key", KEYS)
-def test_every_key_has_an_address(client: Finality, key: str) -> None:
+def test_any_job_key_can_be_requested(client: Finality, key: str) -> None:
     assert client.contract_state(key).key == key
 
 
-def test_a_key_may_be_typed_as_people_read_it(client: Finality) -> None:
+def test_job_key_may_be_given_unescaped(client: Finality) -> None:
     assert client.contract_state("acme/canonical/here/x/模型%2F夜 #1?").key == KEYS[1]
 
 
-def test_what_the_api_refuses_is_said_in_its_words(api: ServedApi, client: Finality) -> None:
+def test_api_rejection_is_raised_with_its_status_and_message(api: ServedApi, client: Finality) -> None:
     with pytest.raises(Refused, match="no job has this key") as missing:
         client.contract_state("acme/canonical/here/x/none")
     assert missing.value.status == 404
@@ -110,7 +112,7 @@ def test_what_the_api_refuses_is_said_in_its_words(api: ServedApi, client: Final
     assert stranger.value.status == 401
 
 
-def test_a_token_goes_nowhere_but_to_the_server_that_was_named() -> None:
+def test_token_is_not_forwarded_on_a_redirect() -> None:
     with (
         FixedResponseServer(200, b"{}") as other,
         FixedResponseServer(307, headers={"location": f"{other.url}/api/v1/summary"}) as first,
@@ -134,7 +136,7 @@ def test_a_token_goes_nowhere_but_to_the_server_that_was_named() -> None:
         ("https://finality.example.com", "sécret-word"),
     ],
 )
-def test_wrong_settings_get_one_line_without_secrets(url: str, token: str) -> None:
+def test_invalid_settings_give_a_one_line_error_without_secrets(url: str, token: str) -> None:
     with pytest.raises(UsageError) as refused:
         Finality(url, token=token)
     said = str(refused.value)
@@ -144,7 +146,7 @@ def test_wrong_settings_get_one_line_without_secrets(url: str, token: str) -> No
         Finality()
 
 
-def test_an_answer_of_something_else_is_no_answer() -> None:
+def test_non_api_responses_raise_clear_errors() -> None:
     with (
         FixedResponseServer(200, b"<html>Welcome</html>") as proxy,
         pytest.raises(Refused, match="did not return a valid Finality response"),
@@ -175,7 +177,7 @@ def test_many_events_are_sent_in_several_requests(monkeypatch: pytest.MonkeyPatc
         assert client.send([]) == 0
 
 
-def test_a_wait_goes_on_while_the_api_is_away_and_ends_with_the_outcome(tmp_path: Path) -> None:
+def test_wait_survives_an_api_outage_and_returns_the_outcome(tmp_path: Path) -> None:
     api = ServedApi(tmp_path, model_events())
     client = Finality(api.url, token=TOKEN, patience=TIMEOUT_S)
     with pytest.raises(NotEnded, match=f"{RANKING} is unknown"):
@@ -196,7 +198,7 @@ def test_a_wait_goes_on_while_the_api_is_away_and_ends_with_the_outcome(tmp_path
     api.close()
 
 
-def test_a_stream_goes_on_where_it_broke_off(tmp_path: Path) -> None:
+def test_stream_resumes_after_a_disconnect(tmp_path: Path) -> None:
     api = ServedApi(tmp_path, model_events())
     half = len(api.records) // 2
     with Finality(api.url, token=TOKEN, patience=TIMEOUT_S).changes() as changes:
@@ -226,7 +228,7 @@ def told_by(api: ServedApi) -> list[Job]:
     return list(Finality(api.url, token=TOKEN).jobs())
 
 
-def test_the_site_that_leads_is_asked_and_the_other_one_while_it_is_away(
+def test_client_prefers_the_active_site_and_falls_back_to_the_other(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("finality.client.site_selector._FRESH_S", 0.0)
@@ -259,7 +261,7 @@ def test_the_site_that_leads_is_asked_and_the_other_one_while_it_is_away(
     two.close()
 
 
-def test_a_stream_moves_to_the_site_that_takes_over(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_stream_follows_a_failover(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("finality.client.site_selector._FRESH_S", 0.0)
     monkeypatch.setattr("finality.client.site_selector._RARELY", 0)
     (tmp_path / "one").mkdir()

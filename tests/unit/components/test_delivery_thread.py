@@ -10,7 +10,7 @@ import pytest
 from finality.components import validator_loop
 from finality.core.errors import IntegrityFault
 from support.api.alert_case import AlertCase, problem
-from support.api.kept_notes import KeptNotes
+from support.api.kept_notes import InMemoryNotes
 from support.waiting import TIMEOUT_S, until
 
 
@@ -39,7 +39,7 @@ def shared():
 
 @pytest.fixture
 def validator(case, tasks, shared):
-    with closing(validator_loop.Validator(shared, case.alerting, KeptNotes(), case, pool=MagicMock())) as made:
+    with closing(validator_loop.Validator(shared, case.alerting, InMemoryNotes(), case, pool=MagicMock())) as made:
         made.step()
         assert made.tells
         yield made
@@ -61,10 +61,10 @@ def test_known_and_new_misses_are_sent_while_a_task_is_stuck(case, tasks, valida
         try:
             assert is_stuck.wait(TIMEOUT_S)
             case.alerting.broken(problem(1, case.now))
-            until(lambda: len(server.told) == 1, "the alert that was already in the outbox")
+            until(lambda: len(server.notifications) == 1, "the alert that was already in the outbox")
             tasks.read_outcomes.side_effect = lambda: case.alerting.broken(problem(2, 0, "EXPIRED")) or 0
             case.now += 2_000
-            until(lambda: len(server.told) == 2, "the alert for a new outcome")
+            until(lambda: len(server.notifications) == 2, "the alert for a new outcome")
             assert not step.done()
         finally:
             release.set()

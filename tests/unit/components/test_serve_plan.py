@@ -133,6 +133,6 @@ def test_serve_waits_for_an_unreachable_kafka_survives_a_hangup_under_nohup_and_
         site.logs("settings_unchanged")
         assert [site.page(path)[0] for path in ("/livez", "/readyz")] == [200, 503]
         site.process.signal(signal.SIGTERM)
-        site.process.ends(0)
+        site.process.assert_exits(0)
     finally:
         site.process.kill()

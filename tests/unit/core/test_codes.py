@@ -39,7 +39,7 @@ DOCUMENT = {**BASE, "metadata": {"name": "c"}, "spec": {"settle": "none"}}
         (b'{"job":"default/s/i/run/1","word":"' + b"w" * 65_536 + b'"}', "EVENT_TOO_LARGE"),
     ],
 )
-def test_a_record_that_is_no_event_is_rejected(value: bytes, code: str) -> None:
+def test_an_invalid_event_record_is_rejected(value: bytes, code: str) -> None:
     """One entry, with the code, and the place and hash of the bytes."""
     entry = Partition().record(EVENT, value)[0]
     assert entry["kind"] == "rejected"
@@ -57,7 +57,7 @@ def test_a_record_that_ingest_rejected_keeps_its_cause(cause: bytes | None, code
     assert Partition().record(REJECTED, b"raw", ((KIND, REJECTED), (CAUSE, cause)))[0]["code"] == code
 
 
-def test_leases_refuse() -> None:
+def test_a_lease_rejects_grants_and_events_of_another_holder() -> None:
     """Another holder's step, and the phase of one who holds nothing."""
     lease = {"ttl": "6ns", "keepAlive": "2ns", "longestStep": "4ns"}
     part = Partition({"settle": "none", "jobLease": lease})
@@ -130,7 +130,7 @@ def test_a_command_leaves_an_entry_with_or_without_an_error(body: dict[str, Any]
         b'{"epoch":1,"number":1,"op":"contract","document":"\xff"}',
     ],
 )
-def test_a_command_out_of_turn_or_unreadable_says_nothing(value: bytes) -> None:
+def test_an_out_of_order_or_unreadable_command_is_ignored(value: bytes) -> None:
     """No entry, no change, and the next one in turn counts."""
     part = Partition()
     assert part.record(COMMAND, value) == []
@@ -139,7 +139,7 @@ def test_a_command_out_of_turn_or_unreadable_says_nothing(value: bytes) -> None:
     assert part.command(op="fold", fold=1)[0]["number"] == 1
 
 
-def test_an_epoch_command_names_the_source_marks() -> None:
+def test_an_epoch_entry_lists_the_source_marks() -> None:
     """The new site's ingest goes on from them; commands are numbered anew."""
     part = Partition()
     mark = encode_source(SourceMark("topic", 3, 0, Coordinate(7, 1), None, 7))
@@ -152,7 +152,7 @@ def test_an_epoch_command_names_the_source_marks() -> None:
     assert part.command(op="fold", fold=1)[0]["epoch"] == 2
 
 
-def test_repeats_and_gaps_of_a_source_are_dropped_and_counted() -> None:
+def test_source_duplicates_and_gaps_are_dropped_and_counted() -> None:
     """Not greater: a repeat. A predecessor that is not known: a gap. Both say nothing."""
     part = Partition()
 
@@ -175,7 +175,7 @@ def test_repeats_and_gaps_of_a_source_are_dropped_and_counted() -> None:
 @pytest.mark.parametrize(
     "value", [b"", b'{"at":5}', b'{"at":"05"}', b'{"at":"5_0"}', b'{"at":"5","x":[]}', b'{"at":"-"}']
 )
-def test_a_tick_that_is_none_moves_no_time(value: bytes) -> None:
+def test_an_invalid_tick_does_not_advance_log_time(value: bytes) -> None:
     """Counted, nothing else."""
     part = Partition()
     assert part.record(TICK, value) == []
@@ -183,7 +183,7 @@ def test_a_tick_that_is_none_moves_no_time(value: bytes) -> None:
     assert part.fold.counts["bad_tick"] == 1
 
 
-def test_an_unknown_kind_says_nothing() -> None:
+def test_an_unknown_record_kind_is_ignored_and_counted() -> None:
     """A kind of a later version is numbered and ignored."""
     part = Partition()
     assert part.record(b"novel", b"x") == []

@@ -104,7 +104,7 @@ def test_an_excerpt_keeps_the_error_and_the_order_of_the_lines(name, limit, shor
         ("WARN could not reach the cache\nthe quota is used up", "the quota is used up"),
     ],
 )
-def test_other_messages(message, expected):
+def test_the_error_line_is_picked_from_other_message_formats(message, expected):
     assert error_line(message) == expected
 
 

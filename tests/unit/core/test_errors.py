@@ -19,6 +19,6 @@ from finality.core.errors import DependencyError, FinalityError, IntegrityFault,
     ],
     ids=repr,
 )
-def test_an_error_crosses_into_another_process(error: FinalityError) -> None:
+def test_an_error_survives_pickling(error: FinalityError) -> None:
     twin = pickle.loads(pickle.dumps(error))
     assert (type(twin), str(twin), vars(twin)) == (type(error), str(error), vars(error))

@@ -39,7 +39,7 @@ class ScanningStore:
         if value and value.startswith(b"{"):
             self.latest[key] = max(self.latest.get(key, (0, b"")), (int(json.loads(value)["at"]), value))
 
-    def say(self, key, says, now):
+    def put_note(self, key, says, now):
         at = max(now, self.latest.get(key, (0,))[0] + 1)
         self.read("", key, record(at, says, now + DAY if says else at + 400 * DAY))
 
@@ -70,10 +70,10 @@ def change(dice, new, old, now):
     match dice.randrange(7):
         case 0:
             ITEMS.put(new, ident, Item(n), now)
-            old.say(f"item/{ident}".encode(), {"n": n}, now)
+            old.put_note(f"item/{ident}".encode(), {"n": n}, now)
         case 1:
             ITEMS.delete(new, ident, now)
-            old.say(f"item/{ident}".encode(), None, now)
+            old.put_note(f"item/{ident}".encode(), None, now)
         case 2:
             new.lost(place, key)
             old.read(place, key, None)

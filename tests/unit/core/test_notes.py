@@ -22,7 +22,7 @@ class Pet(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 def said(*words: dict[str, int] | None, at: int = 1, ends: int = 0) -> Notes:
     notes = Notes()
     for word in words:
-        notes.say(KEY, word, at, ends)
+        notes.put_note(KEY, word, at, ends)
     return notes
 
 
@@ -32,14 +32,14 @@ def copy(notes: Notes, source: str, target: Notes, place: str, now: int = 2) -> 
         target.read(place, key, value)
 
 
-def test_the_latest_word_counts_though_the_clock_went_back() -> None:
+def test_the_last_write_wins_even_if_the_clock_went_back() -> None:
     notes = Notes()
-    notes.say(KEY, {"legs": 4}, 100)
-    notes.say(KEY, {"legs": 3}, 50)
+    notes.put_note(KEY, {"legs": 4}, 100)
+    notes.put_note(KEY, {"legs": 3}, 50)
     assert notes.all("pet", Pet, 200) == {"rex": Pet(3)}
 
 
-def test_what_was_taken_back_is_not_brought_back_by_an_older_copy() -> None:
+def test_an_older_copy_does_not_restore_a_deleted_note() -> None:
     old = said({"legs": 4}).lacking("b", 2)[KEY]
     notes = said({"legs": 4}, None)
     notes.read("b", KEY, old)
@@ -47,7 +47,7 @@ def test_what_was_taken_back_is_not_brought_back_by_an_older_copy() -> None:
     assert notes.lacking("b", 2)[KEY] != old, "the place must learn of it"
 
 
-def test_what_has_ended_says_nothing_and_gives_way_to_an_empty_record() -> None:
+def test_an_expired_note_is_hidden_and_replaced_by_a_tombstone() -> None:
     notes = said({"legs": 4}, ends=DAY)
     copy(notes, "a", notes, "a")
     assert (notes.all("pet", Pet, DAY - 1), notes.lacking("a", DAY - 1)) == ({"rex": Pet(4)}, {})
@@ -60,11 +60,11 @@ def test_what_has_ended_says_nothing_and_gives_way_to_an_empty_record() -> None:
     assert gone.lacking("a", FORGOTTEN_NS + DAY) == {KEY: None}
 
 
-def test_kinds_versions_and_forms_that_are_not_ours_are_left_alone() -> None:
+def test_unknown_kinds_versions_and_fields_are_ignored_but_replicated() -> None:
     notes = Notes()
-    notes.say(note_key("pet", "new"), {"legs": 4}, 1, version=2)
-    notes.say(note_key("pet", "odd"), {"legs": 4, "wings": 2}, 1)
-    notes.say(note_key("plant", "fern"), {"leaves": 9}, 1)
+    notes.put_note(note_key("pet", "new"), {"legs": 4}, 1, version=2)
+    notes.put_note(note_key("pet", "odd"), {"legs": 4, "wings": 2}, 1)
+    notes.put_note(note_key("plant", "fern"), {"leaves": 9}, 1)
     notes.read("a", note_key("pet", "text"), b"no note")
     assert notes.all("pet", Pet, 2) == {}
     assert notes.lacking("a", 2).keys() == {b"pet/new", b"pet/odd", b"plant/fern"}, "others know what they mean"
@@ -83,7 +83,7 @@ def test_two_sites_end_with_the_same_notes(words: list[tuple[str, str, int | Non
     sites = {"a": Notes(), "b": Notes()}
     log: dict[str, list[tuple[bytes, bytes | None]]] = {"a": [], "b": []}
     for site, ident, legs, at in words:
-        sites[site].say(note_key("pet", ident), None if legs is None else {"legs": legs}, at)
+        sites[site].put_note(note_key("pet", ident), None if legs is None else {"legs": legs}, at)
         for key, value in sites[site].lacking(site, 6).items():
             log[site].append((key, value))
             sites[site].read(site, key, value)

@@ -20,7 +20,7 @@ def test_a_backlog_of_packs_after_quiet_hours_is_not_read_at_once():
     assert counts(portion, 65_000, waiting=10_000) == [4] * 4
 
 
-def test_a_backlog_of_single_events_is_soon_read_by_the_thousand():
+def test_batches_grow_to_1000_for_a_backlog_of_single_events():
     assert counts(Portion(1_000), 200, waiting=10_000) == [80, 320, 1_000, 1_000]
 
 

@@ -35,7 +35,7 @@ def out(place: int) -> Out:
     return Out(place, None, b"", ())
 
 
-def test_a_link_goes_on_behind_what_the_target_holds() -> None:
+def test_a_transfer_resumes_after_the_last_record_of_the_target() -> None:
     target = Target(1, 2)
     link = Transfer("t", target, batch=2)
     for place in (1, 2, 3, 5, 8):
@@ -51,7 +51,7 @@ def test_a_link_goes_on_behind_what_the_target_holds() -> None:
     assert link.tail == 5
 
 
-def test_what_was_under_way_at_a_doubt_is_sent_again_unless_it_landed() -> None:
+def test_unconfirmed_records_are_resent_unless_the_target_has_them() -> None:
     target = Target()
     link = Transfer("t", target, batch=10)
     link.poll()
@@ -66,7 +66,7 @@ def test_what_was_under_way_at_a_doubt_is_sent_again_unless_it_landed() -> None:
     assert target.held == [1, 2, 3, 4, 5]
 
 
-def test_a_target_that_lost_records_is_named() -> None:
+def test_a_target_that_lost_records_raises_an_integrity_fault() -> None:
     target = Target(1, 2, 3)
     link = Transfer("outcomes partition 7", target, batch=10)
     link.poll()

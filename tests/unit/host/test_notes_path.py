@@ -50,8 +50,8 @@ def test_a_revocation_during_an_outage_applies_at_once_and_is_stored_and_audited
     session = api.gate.sign_in(api.token.text)
     api.link.error = "no broker"
     with pytest.raises(DependencyError, match="no broker"):
-        TOKENS.delete(api.gate.notes.records, api.token.id, api.now, by="bob", via=api.gate.say)
-    assert api.visitor() is None
+        TOKENS.delete(api.gate.notes.records, api.token.id, api.now, by="bob", via=api.gate.put_note)
+    assert api.principal() is None
     assert api.keeper.register.session(session.text, api.now) is None
     api.link.error, api.now = "", api.now + 6 * 10**9
     api.other.follow()
@@ -77,7 +77,7 @@ def test_requests_read_while_another_thread_writes():
         with ThreadPoolExecutor(1) as pool:
             writing = pool.submit(lambda: [api.serve() for _ in range(100)])
             while not writing.done():
-                assert api.visitor()
+                assert api.principal()
                 assert len(noted.listing.alerts(0)) >= 20
                 assert all(record.node == "n" for record in noted.interventions.values())
             writing.result()

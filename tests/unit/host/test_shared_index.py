@@ -97,7 +97,7 @@ def test_a_caller_that_arrives_during_a_step_receives_its_error(follower, index)
     assert index.step() == 7
 
 
-def test_subscribers_learn_where_they_start_also_after_the_index_started_over(follower, index):
+def test_subscribers_get_start_position_also_after_index_restart(follower, index):
     early = Calls()
     late = Calls()
     index.subscribe(early)

@@ -37,10 +37,10 @@ def seen(view):
 
 
 def say(notes, ident, number, at):
-    notes.say(note_key("kind", ident), {"n": number}, at)
+    notes.put_note(note_key("kind", ident), {"n": number}, at)
 
 
-def test_a_note_reaches_the_topic_and_other_views_only_when_their_owners_follow():
+def test_note_propagates_only_when_views_call_follow():
     hub = NotesHub(Topic)
     one = hub.view()
     other = hub.view()
@@ -53,7 +53,7 @@ def test_a_note_reaches_the_topic_and_other_views_only_when_their_owners_follow(
     assert seen(other) == seen(hub.view()) == {"a": 1}
 
 
-def test_the_latest_note_wins_in_every_view_whoever_wrote_it():
+def test_latest_note_wins_in_every_view_regardless_of_writer():
     hub = NotesHub(Topic)
     one = hub.view()
     other = hub.view()
@@ -94,7 +94,7 @@ def test_ended_notes_leave_the_memory_of_the_consumer_and_all_views():
     hub = NotesHub(Topic)
     view = hub.view()
     notes = hub.followed.notes
-    view.notes.say(note_key("kind", "ended"), {"n": 1}, 10, ends=20)
+    view.notes.put_note(note_key("kind", "ended"), {"n": 1}, 10, ends=20)
     say(view.notes, "lasting", 2, 10)
     view.follow()
     assert notes.drop_ended(2 * day, "home") == [], "its empty record has not been written yet"

@@ -3,7 +3,7 @@
 import pytest
 
 from finality.core.progress import Work
-from finality.features.self_monitoring.problem_grouping import Finding, group_findings
+from finality.features.self_monitoring.problem_grouping import MonitorProblem, group_findings
 from finality.host import stalls
 from finality.host.stalls import StallWatch
 from finality.runtime import stages
@@ -77,7 +77,7 @@ def test_a_rebuild_that_helps_raises_no_alert_and_the_next_stall_starts_afresh(p
     assert process.alerts == []
 
 
-def test_the_moves_of_a_restart_do_not_hide_a_stall(process):
+def test_brief_progress_after_restart_does_not_hide_a_stall(process):
     for _ in range(2):
         process.run(10, process.moving)
         process.run(64, STUCK)
@@ -162,16 +162,16 @@ def test_a_step_that_hangs_again_after_an_interruption_is_reported(process):
 
 
 def test_an_outage_with_its_own_alert_explains_the_stages_that_wait_for_it():
-    stalled = [Finding("COMPONENT_STALLED", name, "") for name in ("copier", "projector")]
+    stalled = [MonitorProblem("COMPONENT_STALLED", name, "") for name in ("copier", "projector")]
 
     def groups(*others):
         return {group.removeprefix("component/") for group in group_findings([*stalled, *others])}
 
     assert groups() == {"copier", "projector"}
-    assert groups(Finding("SITE_SILENT", "primary", "")) == {"projector", "site/primary"}
-    assert groups(Finding("STALLED", "r1", "no answer from Redis", "REDIS")) == {"copier", "outcomes"}
-    assert groups(Finding("STALLED", "r1", "start r2 (VOTERS)")) == {"copier", "projector", "outcomes"}
-    assert groups(Finding("KAFKA_UNREACHABLE", "", "")) == {"outcomes"}
+    assert groups(MonitorProblem("SITE_SILENT", "primary", "")) == {"projector", "site/primary"}
+    assert groups(MonitorProblem("STALLED", "r1", "no answer from Redis", "REDIS")) == {"copier", "outcomes"}
+    assert groups(MonitorProblem("STALLED", "r1", "start r2 (VOTERS)")) == {"copier", "projector", "outcomes"}
+    assert groups(MonitorProblem("KAFKA_UNREACHABLE", "", "")) == {"outcomes"}
 
 
 def test_an_outage_that_interrupts_a_step_leaves_no_alert_behind(process):
@@ -188,7 +188,7 @@ def test_an_outage_that_interrupts_a_step_leaves_no_alert_behind(process):
 
 
 def test_a_failed_index_explains_the_lost_probe():
-    findings = [Finding("PROBE_LOST", "", ""), Finding("COMPONENT_FAILED", "index", "")]
+    findings = [MonitorProblem("PROBE_LOST", "", ""), MonitorProblem("COMPONENT_FAILED", "index", "")]
     assert list(group_findings(findings)) == ["component/index"]
     assert list(group_findings(findings[:1])) == ["outcomes"]
 

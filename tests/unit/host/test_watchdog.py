@@ -193,7 +193,7 @@ class Ticked:
         for ticks in range(1, 1_000):
             self.now += tick_s
             self.watchdog.tick()
-            if self.watchdog.figures()[0].value:
+            if self.watchdog.metrics()[0].value:
                 return ticks / 2
         return inf
 
@@ -223,7 +223,7 @@ def test_each_interruption_doubles_the_limit():
 
 def test_a_rebuild_that_finds_a_damaged_file_waits_instead_of_ending_the_process():
     files = ["good"]
-    host = SimpleNamespace(step=int, figures=list, close=str)
+    host = SimpleNamespace(step=int, metrics=list, close=str)
 
     def build():
         if files[-1] != "good":

@@ -8,7 +8,7 @@ import pytest
 from finality.core.errors import Retry
 from finality.core.event import DELAYED
 from finality.index.clock_hint import clock_hint
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 SECOND = 10**9
 HOUR = 3_600 * SECOND
@@ -18,7 +18,7 @@ NOW = 500_000 * HOUR
 def expired(lag=2 * HOUR, stored=NOW, source="canonical", **fields):
     times = {"start": str(stored - lag), "stored": str(stored), "time": str(stored + 60 * SECOND)}
     fields = {"outcome": "EXPIRED", "phase": "RUNNING", "series": "load", **times, **fields}
-    return Run("outcome", f"acme/{source}/prod/run/{stored}", ("load", "1"), **fields)
+    return StoredRun("outcome", f"acme/{source}/prod/run/{stored}", ("load", "1"), **fields)
 
 
 def index_with(*runs):

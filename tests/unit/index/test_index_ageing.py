@@ -127,7 +127,9 @@ def days_in(index: JobIndex) -> list[int]:
 
 
 def api_of(index: JobIndex) -> TestClient[Any]:
-    return TestClient(build_app(api_dependencies(index.jobs, Changes()), SimpleNamespace(visitor=lambda *_: EVERYBODY)))
+    return TestClient(
+        build_app(api_dependencies(index.jobs, Changes()), SimpleNamespace(principal=lambda *_: EVERYBODY))
+    )
 
 
 def test_finished_jobs_leave_the_index_by_age_and_open_ones_stay(site: Site, tmp_path: Path) -> None:
@@ -158,12 +160,12 @@ def test_the_lag_counts_what_is_read_but_not_yet_written(site: Site, tmp_path: P
     seen = []
 
     def watched(*words):
-        seen.append((index.figures()[1].value, index.behind(), bool(index.jobs.catching_up)))
+        seen.append((index.metrics()[1].value, index.behind(), bool(index.jobs.catching_up)))
         write(*words)
 
     with index_in(tmp_path) as index, patch.object(IndexWriter, "write", watched):
         catch_up(index)
-        assert index.figures()[1].value == 0
+        assert index.metrics()[1].value == 0
         assert days_in(index) == list(range(DAYS))
     assert seen[0] == (len(site.log), -1, True)
     assert len(seen) > 4

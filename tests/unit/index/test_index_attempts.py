@@ -8,6 +8,7 @@ import pytest
 from finality.core.event import ORDER_LABEL
 from finality.index import follow_log
 from finality.index.read_index import IndexReader
+from finality.index.run_merging import inherit
 from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter
 from support.api.written_runs import change_of_entry, index_runs, run_entry
@@ -33,7 +34,7 @@ def backwards(writer, changes):
 
 def in_one_batch(writer, changes):
     for change in reversed(changes[:-1]):
-        changes[-1].run.inherit(change.run)
+        inherit(changes[-1].run, change.run)
     writer.write(changes[-1:], {})
 
 
@@ -50,7 +51,7 @@ def in_one_batch(writer, changes):
         ([FAILED, CANCELLED], "CANCELLED", ""),
     ],
 )
-def test_the_order_of_reading_makes_no_difference(tmp_path, read, entries, outcome, miss):
+def test_outcome_and_miss_are_independent_of_read_order(tmp_path, read, entries, outcome, miss):
     with closing(IndexWriter(open_tables(tmp_path / "i", "h"))) as writer:
         read(writer, [change_of_entry(entry, number) for number, entry in enumerate(entries, 1)])
     with closing(IndexReader(tmp_path / "i")) as jobs:

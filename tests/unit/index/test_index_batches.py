@@ -13,7 +13,7 @@ import pytest
 
 from finality.core.interfaces import End
 from finality.core.log.read_entries import CertifiedEntry
-from finality.index import follow_log, runs
+from finality.index import follow_log, run_merging
 from finality.index.find_runs import RunQuery, find_runs
 from finality.index.packed_entries import unpack
 from finality.index.partial_entry_decoder import decode_head
@@ -307,9 +307,9 @@ def test_pruned_runs_are_not_counted_again_when_their_partition_is_rebuilt(tmp_p
     assert contents(tmp_path / "i")["seconds"] == expected["seconds"]
 
 
-def test_a_head_has_a_bit_of_its_own_for_each_inheritable_field():
+def test_each_inheritable_field_has_a_distinct_bit():
     values = {"labels": {"a": "b"}, "metrics": {"a": "1"}, "attempts": 1}
-    names = (*runs._DESCRIPTIVE, *runs._OF_ONE_RUN)
+    names = (*run_merging._DESCRIPTIVE, *run_merging._OF_ONE_RUN)
     bits = [decode_head(json.dumps({name: values.get(name, "1")})).given_fields() for name in names]
     assert sorted(bits) == [2**number for number in range(len(names))]
     assert decode_head(b'{"labels":{},"metrics":{},"attempts":0,"start":null}').given_fields() == 0

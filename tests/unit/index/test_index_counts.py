@@ -64,7 +64,7 @@ def test_hourly_and_daily_counts_follow_every_change(tmp_path, seed, batch):
 
 
 @pytest.mark.sqlite_only
-def test_a_file_of_form_4_gets_its_counts(tmp_path):
+def test_upgrade_from_schema_4_adds_counts(tmp_path):
     write_history(tmp_path / "i", 3, 50)
     downgrade_to_schema_4(tmp_path / "i")
     index_runs(tmp_path / "i", [])
@@ -72,8 +72,8 @@ def test_a_file_of_form_4_gets_its_counts(tmp_path):
         check_counts(jobs, random.Random(3))
 
 
-@pytest.mark.parametrize("limit", ["_MOST_KINDS", "_COMMON"])
-def test_every_way_to_a_page_gives_the_same_jobs(tmp_path, monkeypatch, limit):
+@pytest.mark.parametrize("limit", ["_MAX_KINDS", "_COMMON"])
+def test_every_query_plan_returns_the_same_page(tmp_path, monkeypatch, limit):
     write_history(tmp_path / "i", 4, 50)
     queries = [JobQuery(frozenset({"acme"})), JobQuery(unmet=True), JobQuery(text="run/1", labels=("env=prod",))]
     with closing(IndexReader(tmp_path / "i")) as jobs:
@@ -94,7 +94,7 @@ def test_a_stored_entry_stays_readable():
     assert unpack(None, stored) == unpack(None, Packer().pack(entry)) == unpack(None, entry) == entry
 
 
-def test_a_partition_that_is_read_again_adds_nothing_to_the_achievement(tmp_path):
+def test_reread_partition_is_not_counted_twice_in_achievement(tmp_path):
     time = {"time": str(T0 + HOUR)}
     entries = [
         (0, run_entry("a", 0, **time)),

@@ -163,7 +163,7 @@ def test_a_zeroed_end_of_a_long_entry_is_damage_although_sqlite_accepts_it(tmp_p
 
 
 @pytest.mark.parametrize("is_restarted", [False, True])
-def test_the_alert_says_which_history_only_the_damaged_file_had(site, file, tmp_path, is_restarted):
+def test_alert_reports_history_that_only_the_damaged_file_had(site, file, tmp_path, is_restarted):
     site.cut_before(20)
     DAMAGE["halved"](file)
     if is_restarted:
@@ -192,7 +192,7 @@ def test_the_first_and_the_two_latest_damaged_files_are_kept(file, tmp_path):
     ("pragma", "cause"), [("max_page_count = 1", "its disk is full"), ("query_only = on", "is read-only")]
 )
 @pytest.mark.parametrize("is_new", [True, False])
-def test_a_full_disk_or_a_read_only_file_is_named_and_nothing_is_moved(site, tmp_path, is_new, pragma, cause):
+def test_full_disk_or_read_only_file_is_reported_and_not_treated_as_damage(site, tmp_path, is_new, pragma, cause):
     def limited(path, is_reader=False):
         base = connect(path, is_reader)
         base.execute(f"pragma {pragma}")

@@ -36,7 +36,7 @@ update facts set text = '3' where name = 'form';
 
 
 @pytest.mark.sqlite_only
-def test_a_file_of_form_3_gets_its_members_and_misses(tmp_path):
+def test_upgrade_from_schema_3_adds_members_and_misses(tmp_path):
     runs = [
         run_entry("again", 1, "VIOLATED", series="other", marks=["RERUN"]),
         run_entry("a", 1, "VIOLATED", series="load", reruns=["acme/airflow/prod/run/again"]),

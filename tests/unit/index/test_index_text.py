@@ -14,7 +14,7 @@ from finality.index import find_jobs
 from finality.index.job_query import JobQuery, text_of
 from finality.index.past_entries import set_fact
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.search_text import SHARED_TEXTS
 from finality.index.tables import open_tables
 from finality.index.write_index import Change, IndexWriter
@@ -27,7 +27,7 @@ def said(name: str, number: int) -> Change:
     """A word on a job."""
     job = f"acme/dbt/prod/job/{name}"
     entry = msgspec.json.encode({"kind": "outcome", "job": job, "outcome": "SATISFIED", "end": str(number)})
-    return Change(number % 3, number, number, msgspec.json.decode(entry, type=Run), entry, None)
+    return Change(number % 3, number, number, msgspec.json.decode(entry, type=StoredRun), entry, None)
 
 
 @pytest.fixture
@@ -65,7 +65,7 @@ def reader(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[IndexRea
         '"',
     ],
 )
-def test_a_text_finds_what_has_it(reader: IndexReader, text: str) -> None:
+def test_text_search_finds_all_keys_with_the_substring(reader: IndexReader, text: str) -> None:
     every = [f"acme/dbt/prod/job/{name}" for name in [*IDS, *map(str, range(1000, 1100))]]
     wanted = {key for key in every if text_of(text).lower() in key.lower()}
     rows, after = reader.page(JobQuery(text=text_of(text)), 1000)
@@ -76,7 +76,7 @@ def test_a_text_finds_what_has_it(reader: IndexReader, text: str) -> None:
 
 @pytest.mark.parametrize("text", ["", "10", "3"])
 @pytest.mark.parametrize("each", [1, 7, 20])
-def test_pages_of_a_time_and_a_text_have_each_job_once(reader: IndexReader, text: str, each: int) -> None:
+def test_paging_with_time_and_text_filters_returns_each_job_once(reader: IndexReader, text: str, each: int) -> None:
     names = [*IDS, *map(str, range(1000, 1100))]
     pages = reader.every(JobQuery(text=text, since=9, until=99), 60, each)
     assert [row.number for page in pages for row in page] == [n for n in range(98, 8, -1) if text in names[n]]
@@ -85,12 +85,12 @@ def test_pages_of_a_time_and_a_text_have_each_job_once(reader: IndexReader, text
 def test_a_text_finds_no_job_of_another_tenant(tmp_path: Path, reader: IndexReader) -> None:
     entry = msgspec.json.encode({"kind": "outcome", "job": "umbra/dbt/prod/job/own", "outcome": "SATISFIED"})
     writer = IndexWriter(open_tables(tmp_path / "i", "h"))
-    writer.write([Change(0, 500, 1, msgspec.json.decode(entry, type=Run), entry, None)], {})
+    writer.write([Change(0, 500, 1, msgspec.json.decode(entry, type=StoredRun), entry, None)], {})
     writer.close()
     assert [row.entry for row in reader.page(JobQuery(frozenset({"umbra"}), text="prod"), 50)[0]] == [entry]
 
 
-def test_another_history_drops_what_the_file_had(tmp_path: Path) -> None:
+def test_index_is_cleared_when_the_history_changes(tmp_path: Path) -> None:
     for history, names in (("one", ["a", "b"]), ("two", ["c"])):
         writer = IndexWriter(open_tables(tmp_path / "i", history))
         writer.write([said(name, number) for number, name in enumerate(names)], {})

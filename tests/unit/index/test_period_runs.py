@@ -25,7 +25,7 @@ def test_few_runs_are_listed_with_those_just_before_the_period(tmp_path):
     assert most.stretches == []
 
 
-def test_each_stretch_of_many_runs_has_its_worst_run(tmp_path):
+def test_each_time_bucket_shows_its_worst_run(tmp_path):
     (found,) = runs_between(tmp_path, (0, 360))
     assert found.runs == []
     assert len(found.stretches) == STRETCHES

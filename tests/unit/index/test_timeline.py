@@ -66,7 +66,7 @@ def test_the_deciding_attempt_gives_the_category_and_the_time(results, category,
         ({"start": 61, "member": Member("staging")}, False),
     ],
 )
-def test_what_recovers_a_slot_that_needs_its_scheduler(success, is_recovery):
+def test_scheduler_miss_recovery_depends_on_start_and_trigger(success, is_recovery):
     miss = judge(missed_slot(60, needs_scheduler=True, member=PROD)).miss
     assert recovers(judge(execution("b", "met", **success)).success, miss) == is_recovery
 
@@ -96,7 +96,7 @@ def test_a_missed_slot_and_its_run_count_once(reruns, result, start, category, s
     assert any(not any(recovers(success, miss) for success in successes) for miss in misses) == stands
 
 
-def test_a_late_start_stays_a_miss_although_its_run_was_wrongly_taken_for_overdue():
+def test_late_start_stays_a_miss_after_false_overdue_is_corrected():
     late = execution("late", "met", start=66, slot=60 * MINUTE, was_corrected=True)
     assert [one.category for one in judge_slot(missed_slot(60), late)] == ["missed", "missed"]
 
@@ -121,13 +121,13 @@ def test_another_instance_does_not_recover_a_slot_whose_run_is_known_to_be_open(
         ("successEvery", "missed", {}, None),
     ],
 )
-def test_which_missed_slot_a_run_belongs_to(rule, result, fields, minute):
+def test_run_is_matched_to_its_missed_slot(rule, result, fields, minute):
     slots = [missed_slot(60, rule=rule), missed_slot(64, rule=rule)]
     found = slot_of(execution("late", result, start=63, **fields), slots, ())
     assert (found and found.slot // MINUTE) == minute
 
 
-def test_a_dismissed_miss_gives_way_to_an_earlier_one_that_stands():
+def test_dismissed_miss_falls_back_to_earlier_unresolved_miss():
     failure = Standing(1, "failed", judge(execution("a", "missed")).miss)
     slot = Standing(2, "missed", judge(missed_slot(60)).miss)
     assert standing_of(Standing(3, "running"), [slot, failure]) == slot

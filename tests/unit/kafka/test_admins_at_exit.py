@@ -61,7 +61,7 @@ CASES = {"unanswered": UNANSWERED, "asking": STILL_ASKING, "opening": STILL_OPEN
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_no_request_ends_after_the_interpreter(case):
+def test_process_exits_cleanly_with_pending_admin_requests(case):
     with socket.create_server(("127.0.0.1", 0)) as silent:
         address = f"127.0.0.1:{silent.getsockname()[1]}"
         command = [sys.executable, "-c", PRELUDE + CASES[case], address]

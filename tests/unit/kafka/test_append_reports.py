@@ -72,7 +72,7 @@ def appender(**options: Any) -> KafkaAppender:
     return KafkaAppender(KafkaSettings.of({"bootstrap.servers": "127.0.0.1:1"}), "t", **options)
 
 
-def test_reports_in_any_order_name_their_tickets(producers: list[Producer]) -> None:
+def test_out_of_order_delivery_reports_match_their_tickets(producers: list[Producer]) -> None:
     one = appender()
     first, second, third = [one.append(0, None, b"x", ()) for _ in range(3)]
     producers[0].answer(2, TIMED_OUT)
@@ -87,7 +87,7 @@ def test_reports_in_any_order_name_their_tickets(producers: list[Producer]) -> N
 
 
 @pytest.mark.parametrize("options", [{"gapless": True}, {"far": True}])
-def test_a_shared_callback_answers_each_partition_in_order(producers: list[Producer], options: Any) -> None:
+def test_shared_callback_reports_each_partition_in_order(producers: list[Producer], options: Any) -> None:
     one = appender(**options)
     tickets = [one.append(number % 2, None, b"x", [("h", b"y")]) for number in range(6)]
     for place, offset in ((1, 0), (0, 0), (0, 1), (0, 1), (1, 2), (0, 2)):
@@ -98,7 +98,7 @@ def test_a_shared_callback_answers_each_partition_in_order(producers: list[Produ
 
 
 @pytest.mark.parametrize("options", [{}, {"gapless": True}, {"far": True}])
-def test_a_fatal_error_answers_what_is_open_and_nothing_is_heard_twice(producers: list[Producer], options: Any) -> None:
+def test_fatal_error_fails_pending_appends_without_duplicate_reports(producers: list[Producer], options: Any) -> None:
     one = appender(**options)
     tickets = [one.append(0, None, b"x", ()) for _ in range(3)]
     producers[0].answer(0, offset=0)
@@ -118,7 +118,7 @@ def test_a_fatal_error_answers_what_is_open_and_nothing_is_heard_twice(producers
 
 
 @pytest.mark.parametrize("options", [{}, {"gapless": True}])
-def test_what_the_client_did_not_take_has_no_report(producers: list[Producer], options: Any) -> None:
+def test_rejected_append_gets_no_delivery_report(producers: list[Producer], options: Any) -> None:
     one = appender(max_bytes=record_bytes(b"k", b"xx", [("h", b"y")]), **options)
     with pytest.raises(Rejected):
         one.append(0, b"k", b"xxx", [("h", b"y")])

@@ -20,5 +20,5 @@ from finality.kafka.setup.broker_limits import beyond_limits
         ({"log.message.timestamp.before.max.ms": "1"}, []),
     ],
 )
-def test_what_would_be_refused_is_named(options: dict[str, str], wanted: list[str]) -> None:
+def test_incompatible_broker_limits_are_reported(options: dict[str, str], wanted: list[str]) -> None:
     assert [row.wanted for row in beyond_limits(options)] == wanted

@@ -55,7 +55,7 @@ class SlowConsumer:
         return [SimpleNamespace(topic=row.topic, partition=row.partition, **answer) for row in rows]
 
 
-def test_waiting_requests_share_a_call_only_if_they_ask_the_same_about_the_same_topic():
+def test_waiting_offset_requests_are_batched_only_by_topic_and_edge():
     consumer = SlowConsumer()
     lookup = OffsetLookup(lambda topic, isolation: consumer)
 

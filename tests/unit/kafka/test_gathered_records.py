@@ -84,7 +84,7 @@ def test_the_first_record_ends_the_wait(reader):
     assert moment < wait / 2
 
 
-def test_an_error_behind_a_record_is_told_afterwards(reader):
+def test_error_after_a_record_is_raised_on_the_next_poll(reader):
     def fail() -> list[Message]:
         raise KafkaException(KafkaError(KafkaError._ALL_BROKERS_DOWN))
 
@@ -95,7 +95,7 @@ def test_an_error_behind_a_record_is_told_afterwards(reader):
     assert offsets(reader) == []
 
 
-def test_a_record_of_an_assignment_that_is_over_is_read_anew(reader):
+def test_record_fetched_before_reassignment_is_discarded(reader):
     def assign_again() -> list[Message]:
         reader._opened.append((PLACE, 5))
         return [Message(5)]

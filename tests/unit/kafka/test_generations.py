@@ -11,7 +11,7 @@ NAMES = Names.of("own.space")
 FIRST = {plan.name: plan.partitions for plan in topics(NAMES, 4, 3, ["borg"])}
 
 
-def test_a_new_generation_counts_with_its_last_topic_and_not_before() -> None:
+def test_new_generation_is_used_only_once_its_last_topic_exists() -> None:
     """Whoever makes it may be stopped after any topic."""
     later = NAMES._replace(generation=2)
     there = dict(FIRST)
@@ -36,6 +36,6 @@ def test_a_new_generation_counts_with_its_last_topic_and_not_before() -> None:
         ({"own-space.input.g2": 4, "x.own.space.input.g2": 4, "own.space.log.g2": 4}, 1),
     ],
 )
-def test_the_greatest_generation_with_a_whole_input_is_the_sites(more: dict[str, int], generation: int) -> None:
+def test_newest_generation_is_the_highest_with_all_input_partitions(more: dict[str, int], generation: int) -> None:
     assert NAMES.newest(FIRST | more, 4) == Names.of("own.space", generation)
     assert NAMES._replace(generation=7).newest(FIRST | more, 4).generation == generation

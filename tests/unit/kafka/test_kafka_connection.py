@@ -49,12 +49,12 @@ def test_a_secret_is_never_shown(name: str) -> None:
         ({"bootstrap.servers": "a:1", "security.protocl": "SSL"}, "did you mean 'security.protocol'?"),
     ],
 )
-def test_what_is_refused_is_named(table: dict[str, str], said: str) -> None:
+def test_invalid_connection_options_are_rejected_with_reason(table: dict[str, str], said: str) -> None:
     with pytest.raises(UsageError, match=said.replace("?", r"\?")):
         KafkaSettings.of(table)
 
 
-def test_an_option_that_the_client_refuses_is_wrong_usage_whatever_is_opened() -> None:
+def test_unknown_client_option_is_a_usage_error_for_every_client_type() -> None:
     settings = KafkaSettings.of({"bootstrap.servers": "localhost:1", "ssl.no.such": "x"})
     with pytest.raises(UsageError, match=r"ssl\.no\.such"):
         open_admin(settings, "t")

@@ -76,12 +76,12 @@ def codes() -> dict[str, int]:
     return {name: getattr(KafkaError, name) for name in names if isinstance(getattr(KafkaError, name), int)}
 
 
-def test_each_code_is_classified_or_known_to_be_out_of_reach() -> None:
+def test_each_error_code_is_classified_or_listed_as_unreachable() -> None:
     unclassified = {name for name, code in codes().items() if meaning(code) is UNCLASSIFIED}
     assert unclassified == set(OUT_OF_REACH) & set(codes())
 
 
-def test_a_code_that_nobody_classified_halts() -> None:
+def test_unclassified_error_code_halts() -> None:
     error = translate(KafkaError(KafkaError.UNKNOWN, "odd"), "poll")
     assert type(error) is FinalityError
     assert error.disposition is Disposition.HALT
@@ -89,7 +89,7 @@ def test_a_code_that_nobody_classified_halts() -> None:
 
 
 @pytest.mark.parametrize("name", sorted(codes()))
-def test_a_translated_error_carries_the_disposition_of_the_table_and_the_code_s_name(name: str) -> None:
+def test_translated_error_carries_disposition_and_code_name(name: str) -> None:
     code = codes()[name]
     error = translate(KafkaException(KafkaError(code, "what the broker said")), "read topic t")
     assert error.disposition is meaning(code).disposition
@@ -113,11 +113,11 @@ def test_a_translated_error_carries_the_disposition_of_the_table_and_the_code_s_
         (KafkaError.UNKNOWN_TOPIC_OR_PART, Disposition.HALT),
     ],
 )
-def test_what_a_service_does(code: int, disposition: Disposition) -> None:
+def test_error_codes_map_to_expected_dispositions(code: int, disposition: Disposition) -> None:
     assert meaning(code).disposition is disposition
 
 
-def test_too_large_and_a_shrunk_log_have_the_names_that_others_rely_on() -> None:
+def test_too_large_and_log_shrunk_errors_have_stable_codes() -> None:
     too_large = translate(KafkaError(KafkaError.MSG_SIZE_TOO_LARGE), "append")
     shrunk = translate(KafkaError(KafkaError._LOG_TRUNCATION), "read")
     assert isinstance(too_large, Rejected)
@@ -134,6 +134,6 @@ def test_too_large_and_a_shrunk_log_have_the_names_that_others_rely_on() -> None
         (KafkaError.TOPIC_AUTHORIZATION_FAILED, "this user does not have permission"),
     ],
 )
-def test_who_refuses_is_named(code: int, words: str) -> None:
+def test_error_distinguishes_policy_quota_and_authorization(code: int, words: str) -> None:
     """A policy or a quota is no missing right: whoever reads it asks the right person."""
     assert words in str(translate(KafkaException(KafkaError(code)), "topic x"))

@@ -54,7 +54,7 @@ def test_each_topic_is_planned_once_with_the_partitions_of_the_genesis() -> None
     }
 
 
-def test_names_carry_the_generation_save_control_and_raw() -> None:
+def test_topic_names_include_generation_except_control_and_raw() -> None:
     later = {plan.name for plan in topics(Names.of("ns", 2), 4, 3, ["borg"])}
     assert later >= {"ns.control", "ns.raw.borg", "ns.input.g2", "ns.log.g2", "ns.state.g2", "ns.outcomes.g2"}
 
@@ -69,7 +69,7 @@ def test_replicas_follow_the_number_of_brokers(brokers: int, replicas: int, in_s
         assert plan.config["unclean.leader.election.enable"] == "false"
 
 
-def test_retention_and_cleanup() -> None:
+def test_topics_have_expected_retention_and_cleanup_policy() -> None:
     found = {name: (p.config["cleanup.policy"], p.config.get("retention.ms")) for name, p in plans().items()}
     week = ("delete", str(7 * DAY_MS))
     assert found["input"] == found["raw.borg"] == found["deltas"] == found["dead-letters"] == week
@@ -80,7 +80,7 @@ def test_retention_and_cleanup() -> None:
     assert {plan.config["retention.bytes"] for plan in plans().values()} == {"-1"}
 
 
-def test_each_derived_topic_takes_64_kib_more_than_what_it_is_made_from() -> None:
+def test_derived_topic_size_limit_exceeds_its_source_by_64_kib() -> None:
     limit = {name: int(plan.config["max.message.bytes"]) for name, plan in plans().items()}
     step = 65_536
     assert write_limit("input") >= limit["raw.borg"] + step
@@ -127,13 +127,13 @@ class Planted:
     ],
     ids=lambda fault: f"{fault.topic} {fault.setting}",
 )
-def test_one_planted_setting_is_the_one_difference(fault: Planted) -> None:
+def test_one_wrong_setting_gives_exactly_one_difference(fault: Planted) -> None:
     plan = plans()[fault.topic]
     found = compare(plan, plan.partitions, plan.replication, {**plan.config, fault.setting: fault.found})
     assert found == [Difference(f"ns.{fault.topic}", fault.setting, fault.found, fault.wanted)]
 
 
-def test_partitions_and_replicas_are_named() -> None:
+def test_partition_and_replica_count_mismatches_are_reported() -> None:
     plan = plans()["log"]
     assert compare(plan, 5, 3, plan.config) == [Difference("ns.log", "partitions", "5", "4")]
     assert compare(plan, 4, 2, {**plan.config, "min.insync.replicas": "1"}) == [
@@ -141,7 +141,7 @@ def test_partitions_and_replicas_are_named() -> None:
     ]
 
 
-def test_what_the_cluster_fixes_without_losing_records_is_no_difference() -> None:
+def test_harmless_cluster_overrides_are_not_differences() -> None:
     plan = plans()["log"]
     for name, value in (
         ("compression.type", "producer"),
@@ -154,7 +154,7 @@ def test_what_the_cluster_fixes_without_losing_records_is_no_difference() -> Non
         assert compare(plan, 4, 3, {key: value for key, value in plan.config.items() if key != name}) == []
 
 
-def test_keeping_more_than_planned_is_no_difference() -> None:
+def test_longer_retention_or_more_replicas_are_not_differences() -> None:
     plan = plans()["log"]
     for kept in ("-1", str(500 * DAY_MS)):
         assert compare(plan, 4, 3, {**plan.config, "retention.ms": kept}) == []
@@ -163,14 +163,14 @@ def test_keeping_more_than_planned_is_no_difference() -> None:
     assert [d.setting for d in compare(small, 4, 3, small.config)] == ["min.insync.replicas"]
 
 
-def test_of_a_topic_that_others_fill_only_the_size_is_asked() -> None:
+def test_raw_topic_is_checked_only_for_message_size() -> None:
     plan = plans()["raw.borg"]
     assert compare(plan, 99, 1, {**plan.config, "retention.ms": "1", "cleanup.policy": "compact"}) == []
     found = compare(plan, 4, 3, {**plan.config, "max.message.bytes": "9999999"})
     assert [d.setting for d in found] == ["max.message.bytes"]
 
 
-def test_a_genesis_names_majorities_and_survives_its_encoding() -> None:
+def test_genesis_has_majority_quorums_and_round_trips() -> None:
     voters = {"primary": ["r1", "r2", "r3"], "dr": ["r1"]}
     made = new_genesis(voters, "primary", start_ns=time.time_ns())
     assert {row.site: row.quorum for row in made.sites} == {"primary": 2, "dr": 1}
@@ -179,7 +179,7 @@ def test_a_genesis_names_majorities_and_survives_its_encoding() -> None:
     assert made.nonce != new_genesis(voters, "primary", start_ns=1).nonce
 
 
-def test_only_what_was_asked_for_can_differ() -> None:
+def test_genesis_comparison_covers_only_requested_fields() -> None:
     voters = {"primary": ["r1"], "dr": ["r1"]}
     one = new_genesis(voters, "primary", start_ns=1)
     assert genesis_differences(one, new_genesis(voters, "primary", start_ns=2)) == []

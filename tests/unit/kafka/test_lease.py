@@ -118,7 +118,7 @@ def test_a_paused_holder_is_replaced_and_does_not_act_when_it_wakes(pair, is_cut
     assert topic.run(60, first, Process(topic), second) == [False, False, True]
 
 
-def test_the_holder_rests_during_an_outage_of_kafka(pair):
+def test_lease_holder_pauses_during_kafka_outage(pair):
     topic, first, second = pair
     first.is_cut = second.is_cut = True
     assert topic.run(60, first, second) == [False, False]

@@ -91,7 +91,7 @@ def test_a_failure_that_the_next_login_does_not_confirm_opens_no_alert(error):
     assert case.watch.lockout == ""
 
 
-def test_a_process_that_is_not_ready_blames_the_login_and_not_the_brokers(monkeypatch):
+def test_readiness_reports_login_failure_instead_of_broker_outage(monkeypatch):
     case = Watched(OWN)
     monkeypatch.setattr("finality.host.health.LOGIN_WATCH", case.watch)
     waiting = SimpleNamespace(lacks_readiness=lambda: "all broker connections are down")

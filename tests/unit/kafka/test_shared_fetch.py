@@ -144,7 +144,7 @@ def test_a_reader_just_ahead_of_the_shared_client_gets_no_record_twice(topic, re
 
 
 @pytest.mark.parametrize(("limit", "config"), [(1, {}), (500, {}), (2, {"isolation.level": "read_committed"})])
-def test_a_reader_elsewhere_or_of_committed_records_keeps_its_client(topic, readers, monkeypatch, limit, config):
+def test_lagging_or_read_committed_reader_keeps_its_own_client(topic, readers, monkeypatch, limit, config):
     monkeypatch.setattr(sharing_consumer, "_ALONE_S", 0)
     topic.append(500)
     other = Reader(topic, config)
@@ -161,7 +161,7 @@ def test_a_reader_elsewhere_or_of_committed_records_keeps_its_client(topic, read
         KafkaException(KafkaError(KafkaError._FAIL)),
     ],
 )
-def test_after_anything_unusual_each_reader_continues_with_its_own_client(topic, readers, result):
+def test_readers_fall_back_to_own_clients_after_error_or_offset_jump(topic, readers, result):
     topic.append(2)
     topic.open[0].next_result = result
     assert readers[0].read() == []
@@ -246,7 +246,7 @@ def test_repeated_reads_use_the_shared_client_while_they_follow_each_other(topic
 
 
 def test_a_repeated_read_reaches_the_end_although_the_shared_client_is_stuck(topic, repeated, monkeypatch):
-    monkeypatch.setattr(repeated_reads, "_PATIENCE_S", 0.01)
+    monkeypatch.setattr(repeated_reads, "_TIMEOUT_S", 0.01)
     topic.open[0].consume = lambda *_: []
     topic.append(2)
     assert repeated.read(2) == [2, 3]

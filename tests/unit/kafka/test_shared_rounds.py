@@ -88,7 +88,7 @@ def test_an_error_about_one_topic_is_no_fault_of_the_others(cluster):
     assert all(cluster.now - cluster.watches[topic].ends[0].fetched_at < 1.3e9 for topic in "abd")
 
 
-def test_a_watch_in_a_hurry_gets_an_end_from_after_that_moment(cluster):
+def test_hurried_watch_gets_a_fresh_end_offset(cluster):
     one = cluster.watches["a"]
     cluster.now += 2 * 10**9
     cluster.watches["b"].tick({0: 10})
@@ -98,7 +98,7 @@ def test_a_watch_in_a_hurry_gets_an_end_from_after_that_moment(cluster):
     assert one.ends[0].offset == 20
 
 
-def test_a_hurry_during_a_request_sends_no_second_one(cluster, monkeypatch):
+def test_hurry_during_pending_request_sends_no_second_request(cluster, monkeypatch):
     answers = []
 
     def list_slowly(admin, places, *options):
@@ -136,7 +136,7 @@ def test_a_polling_thread_uses_a_recent_request_but_no_older_one(cluster, polled
     assert cluster.requests.count("ends") == 2
 
 
-def test_a_polling_thread_asks_alone_after_an_error_and_takes_its_topic_out(cluster, polled):
+def test_polling_thread_queries_alone_after_error_and_unshares_its_topic(cluster, polled):
     cluster.forbidden = {"a"}
     assert polled("a") == 99
     cluster.now += recent_end.RECENT_NS

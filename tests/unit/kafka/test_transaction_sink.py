@@ -88,7 +88,7 @@ def said(sink: KafkaTransactionSink, count: int = 1) -> Sequence[SinkReport]:
     return found
 
 
-def test_all_that_waits_goes_into_the_next_transaction(broker: Broker) -> None:
+def test_queued_batches_share_the_next_transaction(broker: Broker) -> None:
     sink = sink_of(broker, ahead=4)
     assert said(sink) == [SinkReport(0, True)]
     sink.submit(outs(1))
@@ -105,7 +105,7 @@ def test_all_that_waits_goes_into_the_next_transaction(broker: Broker) -> None:
     sink.close()
 
 
-def test_who_asks_for_nothing_more_waits_for_each_report(broker: Broker) -> None:
+def test_sink_without_pipelining_waits_for_each_report(broker: Broker) -> None:
     sink = sink_of(broker, ahead=1)
     said(sink)
     sink.submit(outs(1, 2))
@@ -117,7 +117,7 @@ def test_who_asks_for_nothing_more_waits_for_each_report(broker: Broker) -> None
 
 
 @pytest.mark.parametrize("word", ["lost", "unanswered"])
-def test_after_a_doubt_nothing_is_missing_or_there_twice(broker: Broker, word: str) -> None:
+def test_in_doubt_transaction_causes_no_loss_or_duplicates(broker: Broker, word: str) -> None:
     """Neither the transaction in doubt nor what was handed over behind it."""
     link = Transfer("t", sink_of(broker, ahead=4), batch=1)
     for out in outs(1, 2, 3):

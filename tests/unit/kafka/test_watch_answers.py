@@ -45,14 +45,14 @@ def _watch_told(ends: list[int], position: int) -> TopicWatch:
     return watch
 
 
-def test_a_broker_that_dies_while_it_is_asked_accuses_nobody() -> None:
+def test_invalid_offset_from_dying_broker_is_ignored() -> None:
     """librdkafka gives offset -1001 then, and no error; read as an end it would be LOG_SHRUNK and halt a service."""
     watch = _watch_told([-1001] * 5, 10)
     assert watch.ends == {}
     assert _watch_told([-1001, 12, -1001], 10).ends[0].offset == 12
 
 
-def test_an_end_below_the_position_is_a_fault_when_it_is_said_twice() -> None:
+def test_end_offset_below_position_is_a_fault_when_seen_twice() -> None:
     assert _watch_told([9], 10).ends == {}
     assert _watch_told([9, -1001, 10], 10).ends[0].offset == 10
     with pytest.raises(IntegrityFault, match="LOG_SHRUNK"):
@@ -66,7 +66,7 @@ def _described(topic_id: str) -> Future[Any]:
 
 
 @pytest.mark.parametrize(("first", "faults"), [("A" * 22, 0), ("b" * 22, 1)])
-def test_an_id_that_comes_late_is_learnt_and_another_one_is_another_topic(first: str, faults: int) -> None:
+def test_late_topic_id_is_adopted_and_changed_id_is_a_fault(first: str, faults: int) -> None:
     """A cluster that gave none may get them by an upgrade; its first answers say so with an id of zeros."""
     watch = _watch_told([], 0)
     watch.topic_id = topic_ids(_described(first).result())[0]

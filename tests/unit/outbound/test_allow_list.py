@@ -27,5 +27,5 @@ from finality.outbound.allow_list import is_allowed
         ("http://model:x/healthz", False),
     ],
 )
-def test_only_addresses_of_the_list_are_asked(url: str, is_so: bool) -> None:
+def test_only_urls_on_the_allow_list_are_allowed(url: str, is_so: bool) -> None:
     assert is_allowed(url, ["http://model/healthz"]) == is_so

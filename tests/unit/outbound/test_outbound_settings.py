@@ -45,7 +45,7 @@ def send_alert(context: Context, url: str) -> bool:
         case.alerting = alerting
         alerting.broken(problem(1, case.now))
         case.settle()
-        return any(figure.labels == ("a", "taken") for figure in alerting.figures())
+        return any(figure.labels == ("a", "taken") for figure in alerting.metrics())
 
 
 def try_alert(context: Context, url: str) -> bool:

@@ -193,7 +193,7 @@ def test_a_request_without_a_tunnel_was_not_sent(secure: RawServer, proxy: Proxy
         get(secure.url, Route(proxy.url))
 
 
-def test_the_environment_counts_only_where_the_route_says_so(
+def test_proxy_environment_applies_only_if_the_route_selects_it(
     plain: RawServer, proxy: ProxyServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("http_proxy", proxy.url.removeprefix("http://"))

@@ -11,7 +11,7 @@ from finality.redis.server_connection import Call, Script, _packed
 
 
 @pytest.mark.parametrize("is_loaded", [False, True])
-def test_a_call_has_the_bytes_of_the_library(is_loaded):
+def test_packed_call_matches_client_library_bytes(is_loaded):
     script = Script.of("return 1")
     rows = [JobRow(b"a", (1, 20), "é\r\n".encode()), JobRow(b"b", (), b""), JobRow(b"c", (1, 20), b"x" * 9_000)]
     head = ("EVALSHA", script.digest) if is_loaded else ("EVAL", script.text)

@@ -30,7 +30,7 @@ def wire(url: str, options: RedisOptions | None = None) -> object:
         "redis://localhost:1?socket_timeout=9&retry_on_timeout=yes&health_check_interval=5&protocol=3",
     ],
 )
-def test_time_outs_retries_and_protocol_are_ours_whatever_the_address_says(url: str) -> None:
+def test_url_cannot_override_timeouts_retries_or_protocol(url: str) -> None:
     connection = wire(url)
     assert connection.retry.get_retries() == 0
     assert connection.retry_on_error == []
@@ -40,7 +40,7 @@ def test_time_outs_retries_and_protocol_are_ours_whatever_the_address_says(url: 
     assert connection.driver_info is None
 
 
-def test_options_reach_the_connection_and_the_address_wins() -> None:
+def test_options_reach_the_connection_and_url_takes_precedence() -> None:
     options = RedisOptions(username="u", password="p", ca_file="ca", cert_file="cert", key_file="key")
     connection = wire("rediss://host:7/2", options)
     assert isinstance(connection, SSLConnection)
@@ -71,7 +71,7 @@ def test_a_password_is_not_shown() -> None:
 
 
 @pytest.mark.parametrize("bad", ["", "r 1", "r1:x", "*", "r[1]", "r1\n", "é", "x" * 64])
-def test_names_that_would_mean_something_else_are_refused(bad: str) -> None:
+def test_unsafe_site_replica_and_boot_names_are_rejected(bad: str) -> None:
     names = Names("n")
     for site, replica, boot in ((bad, "r1", "b"), ("s", bad, "b"), ("s", "r1", bad)):
         with pytest.raises(UsageError, match="up to 63 letters"):
@@ -81,7 +81,7 @@ def test_names_that_would_mean_something_else_are_refused(bad: str) -> None:
             acl_lines(names, site, {replica: "p"})
 
 
-def test_an_address_and_a_password_are_needed() -> None:
+def test_url_and_password_are_required() -> None:
     with pytest.raises(UsageError, match="at least one"):
         RedisVoteStore([], Names("n"), "s", "r1", "b")
     with pytest.raises(UsageError, match="the password is empty"):
@@ -97,7 +97,7 @@ def test_scripts_touch_the_one_key_that_they_declare() -> None:
         assert script.text.count("redis.") == len(calls)
 
 
-def test_an_acl_file_names_each_voter_and_keeps_its_passwords_to_itself() -> None:
+def test_acl_file_lists_each_voter_with_hashed_password() -> None:
     lines = acl_lines(Names("n", 2), "primary", {"r1": "one", "r2": "two"}, reads_time=True)
     assert lines[0] == "user default reset off"
     assert lines[1] == (
@@ -108,7 +108,7 @@ def test_an_acl_file_names_each_voter_and_keeps_its_passwords_to_itself() -> Non
     assert len(lines) == 3
 
 
-def test_the_reader_may_send_what_the_status_and_a_takeover_read_and_may_write_nothing(monkeypatch, tmp_path, capsys):
+def test_reader_acl_allows_status_and_failover_reads_but_no_writes(monkeypatch, tmp_path, capsys):
     (tmp_path / "users").write_text("projector one\nreader two\n")
     for name, found in {"context_of": None, "open_site": MagicMock(), "vote_store_names": Names("n", 2)}.items():
         monkeypatch.setattr(setup, name, MagicMock(return_value=found))

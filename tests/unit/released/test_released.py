@@ -5,12 +5,18 @@ from __future__ import annotations
 import json
 from functools import cache
 from importlib import import_module
+from inspect import signature as signature_of
+from operator import attrgetter
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from finality.api.caller_identity import EVERYBODY, authenticate
 from finality.old_names import MODULES, NAMES
+from finality.old_names.members import MEMBERS, PARAMETERS
+from finality.runtime.run_loop import CombinedLoop
 from support.visible import PARTS, breaking_changes, broken_calls, parameters_of, signature
 
 RECORDS = {path.stem: json.loads(path.read_text("utf-8")) for path in sorted(Path(__file__).parent.glob("*.json"))}
@@ -27,14 +33,14 @@ def present(part: str) -> Any:
 
 
 @pytest.mark.parametrize(("release", "part"), [(release, part) for part in PARTS for release in releases_with(part)])
-def test_nothing_of_a_release_is_gone(release: str, part: str) -> None:
+def test_no_breaking_changes_since_any_release(release: str, part: str) -> None:
     """New things are welcome; a wrong result that was corrected is taken from the record, with its reason."""
     assert RECORDS[release][part]
     assert list(breaking_changes(RECORDS[release][part], present(part))) == []
 
 
 @pytest.mark.parametrize("release", releases_with("modules"))
-def test_names_that_programs_import_are_there(release: str) -> None:
+def test_released_names_are_still_importable(release: str) -> None:
     modules: dict[str, list[str]] = RECORDS[release]["modules"]
     assert [f"{name}.{own}" for name, all_own in modules.items() for own in all_own if not _has(name, own)] == []
 
@@ -65,7 +71,7 @@ def _has(module: str, name: str) -> bool:
     return hasattr(import_module(module), name)
 
 
-def test_an_old_path_is_the_new_module() -> None:
+def test_old_import_path_aliases_the_new_module() -> None:
     """A second copy would have classes of its own, which `except` and `isinstance` do not know."""
     assert {old: new for old, new in MODULES.items() if import_module(old) is not import_module(new)} == {}
     assert import_module("finality.core.ports").__spec__.name == "finality.core.interfaces"
@@ -90,16 +96,44 @@ def test_the_child_of_a_moved_package_is_loaded_once(package: str, child: str, n
     assert import_module(f"finality.{package}.{child}") is module
 
 
-def test_a_moved_package_has_no_unknown_children() -> None:
+def test_unknown_submodule_of_moved_package_is_not_found() -> None:
     with pytest.raises(ModuleNotFoundError, match=r"finality\.alerting\.nothing"):
         import_module("finality.alerting.nothing")
 
 
-def test_an_old_name_is_the_new_thing() -> None:
+def test_old_name_aliases_the_renamed_object() -> None:
     for module, names in NAMES.items():
         for old, place in names.items():
             home, _, new = place.rpartition(":")
             assert getattr(import_module(module), old) is getattr(import_module(home or module), new)
+
+
+def test_every_old_member_and_parameter_has_its_successor() -> None:
+    for module, classes in MEMBERS.items():
+        for name, renamed in classes.items():
+            owner = getattr(import_module(module), name)
+            assert [old for old in renamed if not isinstance(getattr(owner, old), property)] == []
+            assert [new for new in renamed.values() if ":" not in new and not hasattr(owner, new)] == []
+    for module, functions in PARAMETERS.items():
+        for path in (path for path in functions if not path.endswith("._replace")):
+            parameters = signature_of(attrgetter(path)(import_module(module))).parameters
+            assert set(functions[path].values()) <= set(parameters), path
+
+
+def test_old_keywords_and_attributes_reach_the_new_fields() -> None:
+    policy = import_module("finality.alerting.receivers.kind").Rhythm(gap=5, calm=6)._replace(keep=7)
+    assert policy[:4] == (5, 6, 0, 7)
+    assert policy.gap == 5
+
+
+def test_a_notification_still_has_its_title() -> None:
+    news = import_module("finality.alerting.news").News("id", 1, True, "acme", "load", "VIOLATED", 1, (), 0, 0, "")
+    assert "load" in news.title
+
+
+def test_implementations_with_the_old_method_names_are_still_called() -> None:
+    assert CombinedLoop(SimpleNamespace(figures=lambda: ["sample"])).figures() == ["sample"]
+    assert authenticate(SimpleNamespace(visitor=lambda headers, cookies: EVERYBODY), {}, {}) is EVERYBODY
 
 
 @pytest.mark.parametrize(
@@ -116,6 +150,6 @@ def test_an_old_name_is_the_new_thing() -> None:
         ([{"name": "a", "b": 1}], [{"name": "c"}, {"name": "a", "b": 2}], 1),
     ],
 )
-def test_what_is_gone_or_another_is_named(was: Any, now: Any, count: int) -> None:
+def test_removed_or_changed_items_are_reported_as_breaking(was: Any, now: Any, count: int) -> None:
     """A comparison that finds nothing proves nothing."""
     assert len(list(breaking_changes(was, now))) == count

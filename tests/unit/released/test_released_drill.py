@@ -23,7 +23,7 @@ def key(outside_data: Path, tmp_path: Path) -> Path:
 
 
 @pytest.mark.slow
-def test_the_signature_and_every_figure_of_a_released_report_are_confirmed(key: Path, tmp_path: Path) -> None:
+def test_released_drill_report_still_verifies(key: Path, tmp_path: Path) -> None:
     done = finality("drills", "verify", "drill", "--key", key, "--json", folder=tmp_path)
     assert done.code == 0, done
     expected = {"ok": True, "differences": [], "verdict": "met", "report": "20261225T181557-quick"}

@@ -30,7 +30,7 @@ def source():
         state.may_answer.set()
 
 
-def test_the_first_caller_after_a_pause_gets_a_new_answer(source):
+def test_first_caller_after_idle_period_gets_a_fresh_value(source):
     source.answer()
     source.value = "new"
     source.seconds = 4
@@ -49,7 +49,7 @@ def test_failed_renewals_do_not_extend_the_age(source):
         source.answer()
 
 
-def test_the_last_answer_of_any_age_is_marked_as_stale(source):
+def test_last_cached_value_of_any_age_is_returned_as_stale(source):
     assert source.answer.read() == Answer("old")
     source.value = None
     source.seconds = 3_600
@@ -57,7 +57,7 @@ def test_the_last_answer_of_any_age_is_marked_as_stale(source):
     assert source.answer.read() == Answer("old", 3_600, is_stale=True)
 
 
-def test_a_change_is_read_in_the_background_so_that_an_outage_finds_it(source):
+def test_background_refresh_caches_a_change_before_an_outage(source):
     source.answer.read()
     source.value = "new"
     source.answer.expire()

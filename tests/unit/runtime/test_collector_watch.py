@@ -100,7 +100,7 @@ def test_a_voter_holds_the_configured_collectors_until_it_has_read_their_positio
     assert behind() == ["collector:*/kubernetes"]
 
 
-def test_the_watch_reads_the_positions_and_distrusts_an_answer_that_it_cannot_renew(monkeypatch):
+def test_watch_treats_collectors_as_behind_when_positions_are_stale(monkeypatch):
     leader = Leader()
     clock = Mock(wall_ns=lambda: ms(1) * 10**6, monotonic_ns=lambda: 0)
     leader.save(0)

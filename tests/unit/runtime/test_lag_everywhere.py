@@ -20,7 +20,7 @@ class Says:
         return self.leads
 
 
-def test_the_own_sources_always_count_and_the_others_after_a_takeover() -> None:
+def test_local_source_lag_always_counts_and_remote_lag_after_failover() -> None:
     first = ActiveSite(1, "a", 1)
     later = ActiveSite(2, "b", 1)
     behind = Says("raw.x is behind")

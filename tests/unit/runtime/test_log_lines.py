@@ -28,7 +28,7 @@ ssl = {key = {password = "nested"}}
 
 
 @pytest.mark.parametrize("form", ["text", "json"])
-def test_no_text_breaks_a_line(form: str) -> None:
+def test_log_event_stays_one_bounded_line_for_any_text(form: str) -> None:
     stream = io.StringIO()
     log = ServiceLog(lines_to(stream, "json" if form == "json" else "text", "info", service="ingest"))
     log.event("failed", HOSTILE, "error", job=HOSTILE)
@@ -40,7 +40,7 @@ def test_no_text_breaks_a_line(form: str) -> None:
         assert json.loads(lines[0])["message"] == HOSTILE
 
 
-def test_a_json_line_has_what_programs_look_for() -> None:
+def test_json_line_has_the_standard_fields() -> None:
     stream = io.StringIO()
     log = ServiceLog(lines_to(stream, "json", "info", service="reconciler", site="primary", replica="r1"))
     log.event("recovered", "recovered 2 partitions", partitions=2)
@@ -57,7 +57,7 @@ def test_a_json_line_has_what_programs_look_for() -> None:
     }
 
 
-def test_a_level_leaves_out_what_is_less() -> None:
+def test_log_level_filters_less_severe_events() -> None:
     stream = io.StringIO()
     log = ServiceLog(lines_to(stream, "text", "warning"))
     log.event("running", "ingest is running")
@@ -65,7 +65,7 @@ def test_a_level_leaves_out_what_is_less() -> None:
     assert [line.partition(": ")[2] for line in stream.getvalue().splitlines()] == ["waiting: no broker"]
 
 
-def test_logins_are_blotted_out(tmp_path: Path) -> None:
+def test_credentials_are_masked(tmp_path: Path) -> None:
     (tmp_path / "site.toml").write_text(CONTEXT)
     secrets = secrets_of(load_context(str(tmp_path / "site.toml")))
     assert set(secrets) == {"in%2Furl", "in/url", "beside-url", "of-kafka", "nested"}
@@ -87,7 +87,7 @@ def client() -> Iterator[ServiceLog]:
     logger.handlers, logger.level, logger.propagate = before
 
 
-def test_a_client_that_repeats_itself_is_heard_once(client: ServiceLog) -> None:
+def test_repeated_client_message_is_logged_once(client: ServiceLog) -> None:
     stream = io.StringIO()
     client.write = lines_to(stream, "json", "debug")
     events = ClientEvents("input.reader")

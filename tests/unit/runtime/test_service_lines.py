@@ -15,7 +15,7 @@ redis = {url = "redis://127.0.0.1:1"}
 """
 
 
-def test_the_last_line_is_that_of_every_command(tmp_path: Path) -> None:
+def test_startup_failure_is_logged_and_ends_with_standard_error_line(tmp_path: Path) -> None:
     (tmp_path / "site.toml").write_text(AWAY)
     words = ("run", "ingest", "--wait", 0, "--log-format", "json")
     done = finality("--config", "site.toml", *words, folder=tmp_path)
@@ -29,7 +29,7 @@ def test_the_last_line_is_that_of_every_command(tmp_path: Path) -> None:
     assert told == ["failed", "error", "ingest", 3, last.removeprefix("finality: ")]
 
 
-def test_a_wrong_word_is_named_with_the_right_ones(tmp_path: Path) -> None:
+def test_invalid_log_format_or_level_is_a_usage_error(tmp_path: Path) -> None:
     (tmp_path / "site.toml").write_text(AWAY.replace('"text"', '"jsn"'))
     done = finality("--config", "site.toml", "run", "ingest", folder=tmp_path)
     assert done.code == 2, done

@@ -38,14 +38,14 @@ def said() -> Said:
     return Said()
 
 
-def test_a_state_is_said_once_however_often_it_is_noted(said: Said) -> None:
+def test_repeated_state_is_logged_once(said: Said) -> None:
     for number in range(1_000):
         said.log.begins("waiting", f"waiting: no answer after {number} s")
     assert said.rows == [("waiting", "began", "waiting: no answer after 0 s")]
     assert said.log.states == {"waiting": "waiting: no answer after 999 s"}
 
 
-def test_it_is_repeated_every_five_minutes_and_ended_once(said: Said) -> None:
+def test_ongoing_state_is_logged_every_five_minutes_and_resolved_once(said: Said) -> None:
     said.log.begins("waiting", "waiting: no broker")
     said.pass_time(299)
     assert said.states() == ["began"]
@@ -60,22 +60,22 @@ def test_it_is_repeated_every_five_minutes_and_ended_once(said: Said) -> None:
     assert said.log.states == {}
 
 
-def test_another_cause_is_news_but_not_without_end(said: Said) -> None:
+def test_changed_cause_is_logged_a_limited_number_of_times(said: Said) -> None:
     for number in range(50):
         said.log.begins("waiting", f"waiting: {chr(97 + number % 26)}")
     assert said.states() == ["began", "lasts", "lasts", "lasts", "lasts"]
 
 
-def test_what_is_not_noted_any_more_is_over(said: Said) -> None:
+def test_state_resolves_after_its_quiet_period(said: Said) -> None:
     for _ in range(3):
-        said.log.begins("waiting", "waiting: silence", calm_s=15)
+        said.log.begins("waiting", "waiting: silence", quiet_period_s=15)
         said.pass_time(14)
     assert said.states() == ["began"]
     said.pass_time(2)
     assert said.rows[1:] == [("waiting", "over", "resolved after 28 s: waiting: silence")]
 
 
-def test_a_question_begins_a_state_when_the_trouble_lasts(said: Said) -> None:
+def test_polled_check_opens_a_state_only_if_the_problem_persists(said: Said) -> None:
     trouble = ""
     said.log.asks("redis_away", lambda: trouble, "primary", patience=3)
     said.pass_time(5)
@@ -94,7 +94,7 @@ def test_a_question_begins_a_state_when_the_trouble_lasts(said: Said) -> None:
     assert said.states() == ["began", "over"]
 
 
-def test_what_comes_and_goes_is_said_less_and_less(said: Said) -> None:
+def test_flapping_state_logging_is_throttled(said: Said) -> None:
     trouble = ""
     said.log.asks("redis_away", lambda: trouble)
     for _ in range(360):  # an hour
@@ -105,7 +105,7 @@ def test_what_comes_and_goes_is_said_less_and_less(said: Said) -> None:
     assert len(said.rows) < 24
 
 
-def test_states_of_several_things_are_apart(said: Said) -> None:
+def test_states_with_different_keys_are_independent(said: Said) -> None:
     said.log.begins("alert", "STALLED: a", "a")
     said.log.begins("alert", "STALLED: b", "b")
     said.log.ends("alert", "STALLED is over: a", "a")
@@ -113,7 +113,7 @@ def test_states_of_several_things_are_apart(said: Said) -> None:
     assert said.log.states == {"alert": "STALLED: b"}
 
 
-def test_threads_say_it_once(said: Said) -> None:
+def test_state_from_concurrent_threads_is_logged_once(said: Said) -> None:
     threads = [
         Thread(target=lambda: [said.log.begins("kafka_client", "refused") for _ in range(2_000)]) for _ in range(8)
     ]
@@ -124,7 +124,7 @@ def test_threads_say_it_once(said: Said) -> None:
     assert said.states() == ["began"]
 
 
-def test_a_reader_that_has_gone_ends_no_service() -> None:
+def test_broken_log_pipe_does_not_stop_the_service() -> None:
     def write(level: Level, event: str, text: str, values: Mapping[str, object]) -> None:
         raise BrokenPipeError
 

@@ -11,7 +11,7 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from finality.core.errors import UsageError
-from finality.core.metrics import Figure, Spread
+from finality.core.metrics import MetricSample, Spread
 from finality.runtime.telemetry.collect import ServiceMetrics, registry_of
 from finality.runtime.telemetry.health import HANGS_S, Pulse
 from finality.runtime.telemetry.http_endpoints import Address, address_of, serve_pages
@@ -20,15 +20,15 @@ from finality.runtime.telemetry.http_endpoints import Address, address_of, serve
 class Service:
     """A loop that says whatever it is told to; the first reading of its numbers meets a change."""
 
-    def __init__(self, figures: list[Figure]) -> None:
-        self._figures = figures
+    def __init__(self, samples: list[MetricSample]) -> None:
+        self._samples = samples
         self._reads = 0
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         self._reads += 1
         if self._reads == 1:
             raise RuntimeError("dictionary changed size during iteration")
-        return self._figures
+        return self._samples
 
 
 @pytest.fixture
@@ -49,7 +49,7 @@ def served():
     return now, pulse, metrics, ask, address
 
 
-def test_a_service_lives_while_it_waits_and_is_ready_while_it_works(served):
+def test_waiting_service_is_live_but_only_working_service_is_ready(served):
     now, pulse, _, ask, _ = served
     now[0] += 10 * HANGS_S  # it loads what there is
     assert ask("/livez")[0] == 200
@@ -66,7 +66,7 @@ def test_a_service_lives_while_it_waits_and_is_ready_while_it_works(served):
     assert ask("/livez") == (503, "the main loop has made no progress for 61 s\n")
 
 
-def test_numbers_are_read_as_prometheus_reads_them(served):
+def test_metrics_parse_in_prometheus_format(served):
     _, _, metrics, ask, _ = served
     spread = Spread((0.1, 1))
     for seconds in (0.1, 0.5, 7):
@@ -74,10 +74,10 @@ def test_numbers_are_read_as_prometheus_reads_them(served):
     metrics.watch(
         Service(
             [
-                Figure("finality_source_records_total", 7),
-                Figure("finality_jobs_open", 3, ("0",)),
-                Figure("finality_jobs_open", 4, ("1",)),
-                Figure("finality_quorum_seconds", spread),
+                MetricSample("finality_source_records_total", 7),
+                MetricSample("finality_jobs_open", 3, ("0",)),
+                MetricSample("finality_jobs_open", 4, ("1",)),
+                MetricSample("finality_quorum_seconds", spread),
             ]
         )
     )
@@ -99,7 +99,7 @@ def test_other_pages_and_methods_are_refused(served):
     assert ask("/metrics", "POST")[0] == 405
 
 
-def test_a_silent_visitor_keeps_nobody_out(served):
+def test_stalled_client_does_not_block_other_requests(served):
     *_, ask, address = served
     with socket.create_connection(tuple(address)) as silent:
         silent.send(b"GET /livez")
@@ -115,17 +115,17 @@ def test_a_silent_visitor_keeps_nobody_out(served):
         ("[::1]:80", ("::1", 80)),
     ],
 )
-def test_addresses(text, address):
+def test_listen_address_is_parsed(text, address):
     assert address_of(text) == address
 
 
 @pytest.mark.parametrize("text", ["", "x", "1.2.3.4", "::1", "host:70000", "a b:1", json.dumps("1")])
-def test_what_is_no_address_is_refused_in_one_line(text):
+def test_invalid_listen_address_is_rejected(text):
     with pytest.raises(UsageError, match="write a port, or host:port"):
         address_of(text)
 
 
-def test_an_address_that_is_taken_is_refused(served):
+def test_listen_address_in_use_is_rejected(served):
     address = served[4]
     with pytest.raises(UsageError, match="use a free address"):
         serve_pages(address, Pulse(), registry_of(ServiceMetrics({}, Pulse())))

@@ -39,7 +39,7 @@ def test_a_failing_task_backs_off_alone_and_recovers(failures):
     case.run(60)
     assert case.tries == [1, 2, 3, 5, 10, 20, 40, 60]
     assert "unexpected KeyError" in failures()["faulty"]
-    assert {row.labels: row.value for row in case.table.figures()} == {("faulty",): 0, ("healthy",): 60}
+    assert {row.labels: row.value for row in case.table.metrics()} == {("faulty",): 0, ("healthy",): 60}
     case.error = None
     case.run(21)
     assert (case.tries[-2:], failures()) == ([80, 81], {})

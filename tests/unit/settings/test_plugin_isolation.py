@@ -90,10 +90,10 @@ def test_a_plugin_that_keeps_crashing_is_paused_and_then_tried_again(lines):
         "failed",
         "skipped",
     ]
-    assert plugin.figures()[0].value == 0
+    assert plugin.metrics()[0].value == 0
     now[0] += 31
     assert run("") == "ok"
-    assert plugin.figures()[0].value == 1
+    assert plugin.metrics()[0].value == 1
     plugin.drain()
 
 
@@ -139,7 +139,7 @@ def test_a_reload_waits_for_running_requests_and_starts_no_new_one(tmp_path):
     assert not executor.wind_down()
     (tmp_path / "go").touch()
     until(executor.wind_down, "the running request")
-    assert case.told == [(first, True)]
+    assert case.results == [(first, True)]
     case.close()
 
 

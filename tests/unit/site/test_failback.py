@@ -102,7 +102,7 @@ class World:
 
 
 @pytest.mark.parametrize("forced", [True, False])
-def test_a_return_goes_through_all_steps_and_asks_for_services(forced: bool) -> None:
+def test_failback_completes_all_steps_and_requests_services(forced: bool) -> None:
     world = World(forced, owed=7 if forced else 0)
     view, created = fail_back(world, world.hear)
     assert step_of(view) is Step.DONE
@@ -112,7 +112,7 @@ def test_a_return_goes_through_all_steps_and_asks_for_services(forced: bool) -> 
     assert world.started == {"copier", "standby", *(["ingest"] if forced else [])}
 
 
-def test_a_return_that_is_killed_anywhere_ends_the_same() -> None:
+def test_failback_killed_at_any_step_resumes_to_the_same_result() -> None:
     whole = World(forced=True, owed=7)
     fail_back(whole, whole.hear)
     for lives in range(10**6 - whole.lives):
@@ -126,7 +126,7 @@ def test_a_return_that_is_killed_anywhere_ends_the_same() -> None:
         assert world.takeovers == 1, lives
 
 
-def test_prepared_it_follows_and_nobody_moves() -> None:
+def test_prepare_stops_before_the_switchover() -> None:
     world = World(forced=True, owed=7)
     view, _ = fail_back(world, world.hear, prepare=True)
     assert step_of(view) == Step.MOVE
@@ -145,14 +145,14 @@ def test_a_dry_run_changes_nothing() -> None:
     assert lines == ["primary was replaced by a failover, so it continues with new topics of generation 2"]
 
 
-def test_services_on_the_old_topics_must_end_before_there_are_new_ones() -> None:
+def test_services_on_old_topics_block_creation_of_new_topics() -> None:
     world = World(forced=True, running=("r1", "r3"))
     with pytest.raises(Failed, match="the old topics of primary are still used by r1, r3"):
         fail_back(world, world.hear)
     assert NAMES.newest(world.there, 4).generation == 1
 
 
-def test_when_time_is_over_it_says_what_is_missing() -> None:
+def test_timeout_reports_missing_prerequisites() -> None:
     world = World(forced=False)
     world.wait = lambda: False  # type: ignore[method-assign]
     with pytest.raises(
@@ -183,11 +183,11 @@ def test_when_time_is_over_it_says_what_is_missing() -> None:
         (FOLLOWS._replace(leads=PRIMARY), Step.DONE, []),
     ],
 )
-def test_the_next_step_and_what_to_start_for_it(view: View, step: Step, start: list[str]) -> None:
+def test_view_determines_next_step_and_services_to_start(view: View, step: Step, start: list[str]) -> None:
     assert (step_of(view), missing(view)) == (step, start)
 
 
-def test_the_takeover_that_took_a_site_s_place_is_found() -> None:
+def test_latest_takeover_from_a_site_is_found() -> None:
     homes = [DR, Home("primary", 2), Home("dr", 2)]
     commands = [Numbered((epoch, 0), epoch_command(epoch, home), epoch) for epoch, home in enumerate(homes, 2)]
     found = left_by(two_sites(), commands, "primary")
@@ -198,7 +198,7 @@ def test_the_takeover_that_took_a_site_s_place_is_found() -> None:
         left_by(two_sites(), commands[:1], "dr")
 
 
-def test_the_command_says_what_to_start_and_how_far_it_came(
+def test_dry_run_reports_current_step_and_services_to_start(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (tmp_path / "site.toml").write_text('[sites.primary]\nkafka = {"bootstrap.servers" = "127.0.0.1:1"}\n')

@@ -86,7 +86,7 @@ def test_an_event_that_ends_children_reaches_every_partition_after_the_switch(mo
     assert ingested(Site(monkeypatch, [3, 3, 3]), event) == [(0, event), (1, event), (2, event)]
 
 
-def test_the_site_is_asked_rarely_and_not_after_the_switch(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_fold_version_is_polled_rarely_and_not_after_the_switch(monkeypatch: pytest.MonkeyPatch) -> None:
     site: Any = Site(monkeypatch, [2])
     now = [0]
     switch = fold_switch.FoldSwitch(site, lambda: now[0])

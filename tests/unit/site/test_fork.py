@@ -16,7 +16,7 @@ from support.histories.logs import DR, PRIMARY
 from support.histories.parted import SOURCE_TOPIC, MemoryPartition, TwoSites
 
 
-def test_both_histories_are_one_up_to_the_last_copied_record() -> None:
+def test_fork_point_is_the_last_replicated_record() -> None:
     sites = forked()
     found = report(sites)
     [row] = found["partitions"]
@@ -37,7 +37,7 @@ def test_both_histories_are_one_up_to_the_last_copied_record() -> None:
     assert row["beyond"] == {"old_records": 2, "old_entries": 2, "new_entries": 1}
 
 
-def test_what_ingest_gave_again_has_its_place_and_the_rest_is_open() -> None:
+def test_reingested_records_are_offered_and_the_rest_stay_open() -> None:
     sites = forked()
     assert fates(report(sites)) == [("OPEN", None), ("OPEN", None)]
     sites.new.ingest(11, opens=True)  # the new site had this one
@@ -54,7 +54,7 @@ def test_what_ingest_gave_again_has_its_place_and_the_rest_is_open() -> None:
     assert found["recovery_point"] == {"records": 2, "ms": 20}
 
 
-def test_a_record_behind_a_gap_in_what_ingest_sent_is_not_there_yet() -> None:
+def test_record_after_an_ingest_gap_stays_open() -> None:
     """The fold does not take it, so it will be given again."""
     sites = forked()
     sites.new.ingest(10, opens=True)
@@ -66,13 +66,13 @@ def test_a_record_behind_a_gap_in_what_ingest_sent_is_not_there_yet() -> None:
     assert [fate for fate, _ in fates(report(sites))] == ["OPEN"] * 3
 
 
-def test_a_repeat_names_the_place_where_the_new_site_had_it() -> None:
+def test_duplicate_record_shows_its_position_at_the_new_site() -> None:
     sites = forked()
     sites.old.ingest(5, opens=True)
     assert fates(report(sites))[-1] == ("REPEAT", 7)
 
 
-def test_ticks_are_never_owed() -> None:
+def test_ticks_do_not_count_as_lost_records() -> None:
     sites = forked(copied=4)
     sites.old.tick()
     found = report(sites)
@@ -80,7 +80,7 @@ def test_ticks_are_never_owed() -> None:
     assert found["recovery_point"] == {"records": 0, "ms": 10}
 
 
-def test_an_outcome_that_only_the_old_site_told_stands_beside_what_the_new_one_says() -> None:
+def test_old_site_only_outcome_is_compared_with_new_site_state() -> None:
     sites = forked()
     sites.new.ingest(12, phase="FAILED", opens=True)
     sites.new.publish()
@@ -92,7 +92,7 @@ def test_an_outcome_that_only_the_old_site_told_stands_beside_what_the_new_one_s
     assert [row["index"] for row in rows] == [sites.old.replica.number - 1, sites.old.replica.number]
 
 
-def test_an_amendment_stands_beside_the_outcome_that_both_sites_had() -> None:
+def test_old_site_amendment_is_compared_with_the_shared_outcome() -> None:
     sites = forked(copied=4)
     sites.old.ingest(20, "t/s/i/run/3", "FAILED")
     sites.old.publish()
@@ -103,7 +103,7 @@ def test_an_amendment_stands_beside_the_outcome_that_both_sites_had() -> None:
     assert row["verdict"] == "other"
 
 
-def test_a_planned_takeover_has_no_fork_and_what_lies_behind_it_is_named() -> None:
+def test_switchover_has_no_fork_and_late_records_are_listed() -> None:
     sites = TwoSites.begin(GENESIS_VALUE)
     for offset in range(5):
         sites.old.ingest(offset)
@@ -123,7 +123,7 @@ def test_a_planned_takeover_has_no_fork_and_what_lies_behind_it_is_named() -> No
     assert report(sites)["fork"] is False
 
 
-def test_after_there_and_back_each_takeover_has_its_own_report() -> None:
+def test_switchover_and_later_failover_have_separate_reports() -> None:
     there = TwoSites.begin(GENESIS_VALUE)
     for offset in range(5):
         there.old.ingest(offset)
@@ -145,7 +145,7 @@ def test_after_there_and_back_each_takeover_has_its_own_report() -> None:
         report(back, 4)
 
 
-def test_who_lost_its_site_at_once_after_it_began_to_lead_has_a_report() -> None:
+def test_report_exists_for_site_lost_right_after_becoming_active() -> None:
     """Nothing was certified in between, so the last common place is the command that made the old site lead."""
     back = TwoSites.begin(GENESIS_VALUE)
     back.old.ingest(0)
@@ -160,7 +160,7 @@ def test_who_lost_its_site_at_once_after_it_began_to_lead_has_a_report() -> None
     assert [row["job"] for row in found["orphans"]] == ["t/s/i/run/1"]
 
 
-def test_while_the_old_site_is_away_the_new_one_says_how_far_it_had_come() -> None:
+def test_partial_report_shows_fork_point_while_old_site_is_unreachable() -> None:
     sites = forked()
     whole = report(sites)
     half = report(sites, away=True)
@@ -169,7 +169,7 @@ def test_while_the_old_site_is_away_the_new_one_says_how_far_it_had_come() -> No
         assert half["partitions"][0][name] == whole["partitions"][0][name], name
 
 
-def test_unread_source_records_are_owed_too() -> None:
+def test_unread_source_records_are_reported() -> None:
     rows = [
         UnreadSource("finality.raw.slurm", SOURCE_TOPIC, 0, 14, 20),
         UnreadSource("finality.raw.dbt", "B" * 22, 3, 0, 0),
@@ -179,7 +179,7 @@ def test_unread_source_records_are_owed_too() -> None:
     assert found["sums"]["unread"] == 8
 
 
-def test_who_wrote_into_either_history_is_not_believed() -> None:
+def test_tampered_history_at_either_site_is_an_integrity_fault() -> None:
     sites = forked()
     changed = sites.old.inputs[12]
     sites.old.inputs[12] = type(changed)(0, 12, None, b'{"job":"t/s/i/run/x"}', changed.headers, changed.timestamp)
@@ -197,12 +197,12 @@ def test_who_wrote_into_either_history_is_not_believed() -> None:
 
 
 @pytest.mark.parametrize(("home", "start"), [(DR, 13), (DR, 14), (PRIMARY, 13)])
-def test_when_retention_took_the_place_it_says_so(home: Home, start: int) -> None:
+def test_fork_point_lost_to_retention_is_an_integrity_fault(home: Home, start: int) -> None:
     with pytest.raises(IntegrityFault, match=f"RETENTION_OVERTOOK: the input of {home.site} does not reach back"):
         report(forked(), starts={home: start})
 
 
-def test_before_the_new_site_leads_there_is_nothing_to_say() -> None:
+def test_report_fails_until_the_new_site_is_active() -> None:
     sites = TwoSites.begin(GENESIS_VALUE)
     with pytest.raises(UsageError, match="no site has taken over yet: primary is active"):
         report(sites)
@@ -212,7 +212,7 @@ def test_before_the_new_site_leads_there_is_nothing_to_say() -> None:
         report(sites)
 
 
-def test_copies_that_lie_there_twice_and_stray_records_change_nothing() -> None:
+def test_duplicate_copies_and_stray_records_do_not_change_the_report() -> None:
     """Copiers overlap, and a service that was passed over still writes for a moment."""
     plain = TwoSites.begin(GENESIS_VALUE)
     noisy = TwoSites.begin(GENESIS_VALUE)

@@ -9,7 +9,7 @@ from support.histories.fork_reports import GENESIS_VALUE, fates, forked, report
 from support.histories.parted import TwoSites
 
 
-def test_a_command_was_given_again_or_overruled_or_is_owed() -> None:
+def test_unreplicated_command_is_reapplied_overridden_or_open() -> None:
     """What the takeover gave again held before; it does not overrule what the old site took last."""
 
     def said(epoch: int, number: int, job: int, op: str) -> Numbered:
@@ -39,7 +39,7 @@ def test_a_command_was_given_again_or_overruled_or_is_owed() -> None:
     ]
 
 
-def test_what_held_long_ago_does_not_overrule_the_last_word() -> None:
+def test_reapplied_older_command_does_not_override_newer_ones() -> None:
     def said(epoch: int, number: int, name: str) -> Numbered:
         return Numbered(
             (epoch, number), encode({"epoch": epoch, "namespace": name, "number": number, "op": "namespace"}), 7
@@ -55,7 +55,7 @@ def test_what_held_long_ago_does_not_overrule_the_last_word() -> None:
     assert [fate for fate, _ in fates(report(sites, before=rows, given=given))] == ["COMMAND", "COMMAND"]
 
 
-def test_a_command_that_a_leader_wrote_twice_is_a_repeat() -> None:
+def test_command_written_twice_is_reported_as_repeat() -> None:
     sites = TwoSites.begin(GENESIS_VALUE)
     value = encode({"epoch": 1, "job": "t/s/i/run/1", "number": 1, "op": "quarantine"})
     sites.old.write(COMMAND, value)

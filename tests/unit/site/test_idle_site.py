@@ -15,7 +15,7 @@ def document(lives: tuple[bool | None, ...], leader: str | None = None, active: 
     return {"site": "primary", "active": active, "voters": voters, "partitions": [{"leader": None}, {"leader": leader}]}
 
 
-def test_no_voter_runs():
+def test_site_without_running_voters_shows_the_start_command():
     line = idle_line(document((False, False)))
     assert "start r1, r2: 'finality run reconciler --replica r1'" in line
 
@@ -32,7 +32,7 @@ def test_no_voter_runs():
     ],
     ids=["one runs", "not known", "a lease lasts", "a standby", "not reached", "replaced in a failover"],
 )
-def test_nothing_is_said_of_others(other):
+def test_no_idle_warning_unless_active_site_has_no_running_voter(other):
     assert idle_line(other) == ""
 
 

@@ -7,7 +7,7 @@ from finality.options import OutputOptions
 from finality.site import jobs
 
 
-def test_the_reason_for_reading_the_log_names_whose_configuration_it_is(monkeypatch):
+def test_log_fallback_reason_cites_the_reading_process_configuration(monkeypatch):
     site = SimpleNamespace(context=SimpleNamespace(outputs=OutputOptions(job_table=False)))
     monkeypatch.setattr(jobs, "read_model_of", MagicMock())
     monkeypatch.setattr(jobs, "entries_left", lambda site, partition: [])

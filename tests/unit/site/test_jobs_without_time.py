@@ -16,12 +16,12 @@ def notes(*rows: bytes) -> list[str]:
     return LatestEntries(jobs, [Coverage(0, 12, 12)], "", {}).notes
 
 
-def test_it_is_said_how_times_come_back() -> None:
+def test_jobs_without_times_get_a_rebuild_hint() -> None:
     [line] = notes(OLD, OLD, OPEN)
     assert "2 jobs" in line
     assert "finality jobs rebuild" in line
 
 
-def test_an_open_job_lacks_none() -> None:
+def test_open_or_timestamped_job_gets_no_rebuild_hint() -> None:
     assert notes(OPEN) == []
     assert notes(OLD.replace(b'"GAP"]', b'"GAP"],"1773109800000000000"')) == []

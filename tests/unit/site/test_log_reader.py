@@ -151,7 +151,7 @@ def test_a_feed_continues_a_listing(site: Any, monkeypatch: pytest.MonkeyPatch) 
     assert list(jobs.certified_entries(site, 0)) == site.entries
 
 
-def test_a_command_is_answered_by_an_entry_that_arrives_later(site: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_await_command_finds_an_entry_that_arrives_later(site: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     starts: list[int] = []
 
     def read_to_end(kafka: None, topic: str, partition: int, start: int) -> list[Record]:

@@ -9,14 +9,14 @@ BEGAN = ActiveSite(1, "a", 1)
 TOOK = ActiveSite(2, "b", 1)
 
 
-def test_before_any_takeover() -> None:
+def test_initial_roles_are_active_standby_or_unknown() -> None:
     said = {"a": Said(BEGAN, False, 1), "b": Said(BEGAN, False, 1)}
     assert roles_of("a", True, said) == {"role": "active", "generation": 1, "debts": []}
     assert roles_of("b", False, said) == {"role": "standby", "generation": 1, "debts": []}
     assert roles_of("c", None, said) == {"role": "unknown", "generation": None, "debts": []}
 
 
-def test_after_a_planned_takeover_the_old_site_follows() -> None:
+def test_old_site_becomes_standby_after_switchover() -> None:
     said = {"a": Said(TOOK, False, 1), "b": Said(TOOK, False, 1)}
     assert [roles_of("a", False, said)["role"], roles_of("b", True, said)["role"]] == ["standby", "active"]
     half_way = {"a": Said(TOOK, False, 1), "b": Said(BEGAN, False, 1)}
@@ -24,7 +24,7 @@ def test_after_a_planned_takeover_the_old_site_follows() -> None:
     assert "finality site switchover --to b" in debt["why"]
 
 
-def test_after_a_forced_one_its_topics_are_an_archive_until_it_gets_new_ones() -> None:
+def test_old_site_is_an_archive_after_failover_until_it_gets_new_topics() -> None:
     said = {"a": Said(BEGAN, False, 1), "b": Said(TOOK, True, 1)}
     found = roles_of("a", True, said)
     assert found["role"] == "archive"

@@ -27,7 +27,7 @@ def seen(**changes: ObservedSite) -> dict[str, ObservedSite]:
     return {"a": A, "b": B, **changes}
 
 
-def test_a_planned_and_a_forced_takeover_are_allowed() -> None:
+def test_switchover_and_failover_are_allowed() -> None:
     planned = judge(PLANNED, seen())
     assert (planned.old, planned.target, planned.planned, planned.is_ordered) == ("a", MOVED, True, False)
     forced = judge(FORCED, seen(a=AWAY))
@@ -36,7 +36,7 @@ def test_a_planned_and_a_forced_takeover_are_allowed() -> None:
     assert alive.target == MOVED
 
 
-def test_a_generation_that_was_made_for_the_return_is_named() -> None:
+def test_failback_targets_the_new_topic_generation() -> None:
     back = judge(
         PLANNED._replace(to="a"),
         seen(a=A._replace(leads=MOVED, generation=2, epoch=2), b=B._replace(leads=MOVED, epoch=2)),
@@ -75,7 +75,7 @@ def test_a_generation_that_was_made_for_the_return_is_named() -> None:
     ],
     ids=str,
 )
-def test_a_refusal_says_what_to_do(
+def test_rejection_has_exit_code_and_one_line_remedy(
     wanted: TakeoverRequest, sites: dict[str, ObservedSite], code: int, says: str
 ) -> None:
     with pytest.raises(FinalityError) as refusal:
@@ -91,7 +91,7 @@ def after(age_s: float, **changes: Any) -> dict[str, ObservedSite]:
     return seen(a=A._replace(**told), b=B._replace(**told))
 
 
-def test_the_same_words_go_on_with_a_takeover_and_never_undo_it() -> None:
+def test_repeated_command_resumes_a_takeover_and_never_reverses_it() -> None:
     again = judge(PLANNED._replace(to="b"), after(5.0))
     assert (again.target, again.planned, again.is_ordered) == (MOVED, True, True)
     assert not judge(PLANNED._replace(to="b"), after(5.0, is_forced=True)).planned
@@ -127,7 +127,7 @@ def test_a_failover_that_the_logs_no_longer_hold_is_still_recorded_at_the_old_si
     order.assert_called_once_with(sites.open.return_value, MOVED, "power off")
 
 
-def test_a_takeover_that_did_not_end_goes_first() -> None:
+def test_unfinished_takeover_blocks_a_new_one() -> None:
     with pytest.raises(
         FinalityError, match="b is still taking over; to finish that first, run the command again with --to b"
     ):

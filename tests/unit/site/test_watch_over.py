@@ -38,7 +38,7 @@ class Desk:
         return self.answers[words]
 
 
-def test_it_waits_then_asks_then_fences_then_takes_over() -> None:
+def test_watcher_waits_confirms_fences_then_fails_over() -> None:
     desk = Desk()
     assert not desk.watcher.step(0)
     assert not desk.watcher.step(59)
@@ -52,7 +52,7 @@ def test_it_waits_then_asks_then_fences_then_takes_over() -> None:
 
 
 @pytest.mark.parametrize("between", [WELL, None])
-def test_a_site_that_answers_in_between_is_not_gone(between: Sight | None) -> None:
+def test_interrupted_outage_resets_the_failover_timer(between: Sight | None) -> None:
     desk = Desk()
     for at, sight in ((0, AWAY), (50, between), (55, AWAY), (100, AWAY)):
         desk.sight = sight
@@ -61,7 +61,7 @@ def test_a_site_that_answers_in_between_is_not_gone(between: Sight | None) -> No
 
 
 @pytest.mark.parametrize("no", [ASK, FENCE])
-def test_one_no_is_enough(no: tuple[str, ...]) -> None:
+def test_failed_confirmation_or_fencing_blocks_failover(no: tuple[str, ...]) -> None:
     desk = Desk()
     desk.answers[no] = "exit 1"
     desk.watcher.step(0)

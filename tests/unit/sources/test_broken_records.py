@@ -53,7 +53,7 @@ SAMPLES = {name: samples(name) for name in NAMES}
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_every_sample_maps_to_events_that_the_fold_takes(name: str) -> None:
+def test_every_sample_maps_to_valid_events(name: str) -> None:
     for value in SAMPLES[name]:
         assert_valid_mapping(SOURCES[name], value)
     assert any(SOURCES[name].map(value, ()).events for value in SAMPLES[name])
@@ -111,7 +111,7 @@ def test_a_real_record_with_values_of_other_types_raises_nothing_but_a_rejection
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_a_record_cut_off_anywhere_is_rejected_or_still_sound(name: str) -> None:
+def test_truncated_record_is_rejected_or_maps_to_valid_events(name: str) -> None:
     for value in SAMPLES[name][:3]:
         for end in range(0, len(value), 1 + len(value) // 300):
             assert_valid_mapping(SOURCES[name], value[:end])
@@ -136,7 +136,9 @@ def test_the_same_fault_has_the_same_code_at_every_json_source(name: str, value:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_a_bad_record_in_a_file_loses_no_neighbour(name: str, tmp_path_factory: pytest.TempPathFactory) -> None:
+def test_bad_record_in_a_file_does_not_affect_other_records(
+    name: str, tmp_path_factory: pytest.TempPathFactory
+) -> None:
     good = next(value for value in SAMPLES[name] if SOURCES[name].map(value, ()).events)
     path = tmp_path_factory.mktemp("mixed") / "records"
     path.write_bytes(b"\n".join([good, b"\xff\x00{[", good[: len(good) // 3], good, b'{"a":1,"a":1}', good]) + b"\n")

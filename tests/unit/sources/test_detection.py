@@ -36,7 +36,7 @@ MADE = [
 
 
 @pytest.mark.parametrize(("name", "path"), RECORDS)
-def test_real_records_are_known_by_their_shape(name: str, path: Path) -> None:
+def test_real_records_are_detected_by_shape(name: str, path: Path) -> None:
     sources = build()
     for reading in islice(sources[name].read(path), 2000):
         found = detect(reading.value, reading.headers, sources.values())
@@ -45,7 +45,7 @@ def test_real_records_are_known_by_their_shape(name: str, path: Path) -> None:
 
 
 @pytest.mark.parametrize(("name", "value", "headers"), MADE)
-def test_made_records_are_known_by_shape_or_headers(
+def test_synthetic_records_are_detected_by_shape_or_headers(
     name: str, value: bytes, headers: tuple[tuple[str, bytes], ...]
 ) -> None:
     found = detect(value, headers, build().values())
@@ -54,7 +54,7 @@ def test_made_records_are_known_by_shape_or_headers(
 
 
 @pytest.mark.parametrize("value", [b"", b"hello", b"{}", b"[]", b"1,2,3", b"\xff\xfe", b'{"a":{"b":1}}'])
-def test_a_record_of_no_source_is_nobodys(value: bytes) -> None:
+def test_unrecognized_record_matches_no_source(value: bytes) -> None:
     assert detect(value, (), build().values()) is None
 
 
@@ -68,15 +68,13 @@ def test_a_record_of_no_source_is_nobodys(value: bytes) -> None:
         ("dbt", b"\xff", ""),
     ],
 )
-def test_a_header_names_the_source_before_the_topic_and_the_topic_before_the_shape(
-    topic: str, named: bytes | None, source: str
-) -> None:
+def test_source_is_selected_by_header_then_topic_then_shape(topic: str, named: bytes | None, source: str) -> None:
     headers = [] if named is None else [(NAMED, named)]
     found = pick(build(), topic, b'{"at":"5", "job": "t/s/i/k/1"}', headers)
     assert (found.name if found else "") == source
 
 
-def test_every_source_says_what_it_takes_its_order_and_its_identity_in_one_line() -> None:
+def test_every_source_describes_input_order_and_identity_in_one_line() -> None:
     names = [kind.name for kind in SOURCES]
     assert len(set(names)) == len(names)
     assert {"canonical", "cloudevents", "cdevents", "google-borg", "openlineage", "dbt"} <= set(names)
@@ -93,7 +91,7 @@ def test_a_source_is_found_by_its_name_with_its_settings() -> None:
     assert list(build({"dbt": SourceSettings(tenant="acme")})) == [kind.name for kind in SOURCES]
 
 
-def test_a_name_of_no_source_is_told_with_the_nearest_one() -> None:
+def test_unknown_source_name_gets_a_suggestion() -> None:
     with pytest.raises(UsageError, match="did you mean 'openlineage'"):
         source_by_name("open-lineage")
     with pytest.raises(UsageError, match="use one of"):
@@ -111,13 +109,13 @@ def test_a_topic_is_pinned_by_its_name_or_by_a_setting_whatever_its_records_look
         assert found.name == name
 
 
-def test_a_topic_cannot_be_of_two_sources() -> None:
+def test_topic_cannot_be_pinned_to_two_sources() -> None:
     for topics in ({"slurm": ("dbt",)}, {"slurm": ("hpc",), "dbt": ("hpc",)}):
         with pytest.raises(UsageError, match="already"):
             pin(build(), topics)
 
 
-def test_records_of_six_sources_shuffled_and_doubled_in_one_topic_reach_every_truth() -> None:
+def test_shuffled_duplicated_records_of_six_sources_reach_expected_states() -> None:
     sources = build()
     sets = [recorded for recorded in SETS if recorded.source != "google-borg"]
     readings = [row for one in sets for file in one.files for row in sources[one.source].read(file)] * 2

@@ -49,7 +49,7 @@ def code_of(source: Canonical | CloudEvents | CDEvents, value: bytes, headers: H
 # --- our own events ---------------------------------------------------------------------------------------------
 
 
-def test_our_own_event_comes_through_as_it_is() -> None:
+def test_canonical_event_round_trips_unchanged() -> None:
     assert Canonical(SETTINGS).map(encode_event(OURS), ()).events == (OURS,)
 
 
@@ -76,7 +76,7 @@ def test_our_own_event_comes_through_as_it_is() -> None:
         ({"deleted": 1}, "BAD_FIELD"),
     ],
 )
-def test_an_event_of_ours_that_breaks_a_rule_is_rejected(fields: dict[str, Any], code: str) -> None:
+def test_invalid_canonical_event_is_rejected(fields: dict[str, Any], code: str) -> None:
     assert code_of(Canonical(SETTINGS), json.dumps({"job": JOB} | fields).encode()) == code
 
 
@@ -240,7 +240,7 @@ def test_each_outcome_becomes_its_phase_under_either_name(field: str, outcome: s
     assert event.reason == reason
 
 
-def test_a_custom_event_of_a_tool_is_sound_and_no_job() -> None:
+def test_custom_cdevent_is_recognized_and_ignored() -> None:
     custom = cdevent("x").replace(b"dev.cdevents.x", b"dev.cdeventsx.mytool-pipelinerun.finished")
     assert CDEvents(SETTINGS).looks_like(custom, ())
     assert CDEvents(SETTINGS).map(custom, ()) == NOTHING
@@ -248,7 +248,7 @@ def test_a_custom_event_of_a_tool_is_sound_and_no_job() -> None:
     assert CloudEvents(SETTINGS).map(json.dumps(wrapped).encode(), STRUCTURED) == NOTHING
 
 
-def test_an_outcome_that_nobody_knows_ends_nothing() -> None:
+def test_unknown_outcome_is_inconclusive_and_counted() -> None:
     mapped = CDEvents(SETTINGS).map(cdevent("taskrun.finished", outcome="melted"), ())
     assert mapped.events[0].phase == "INCONCLUSIVE"
     assert mapped.unknown == ("outcome melted",)
@@ -274,7 +274,7 @@ def test_one_id_at_two_sources_is_two_jobs() -> None:
     assert len(jobs) == 2
 
 
-def test_events_about_no_job_give_nothing_and_new_predicates_are_counted() -> None:
+def test_non_job_events_are_ignored_and_unknown_predicates_counted() -> None:
     source = CDEvents(SETTINGS)
     assert source.map(cdevent("artifact.packaged"), ()) == NOTHING
     assert source.map(cdevent("taskrun.paused"), ()).unknown == ("taskrun.paused",)
@@ -298,14 +298,14 @@ def test_a_cdevent_in_a_cloudevent_is_the_same_event() -> None:
         (b'{"context":{"type":"dev.cdevents.build.started.0.1.0"},"subject":{"id":"1"}}', "NO_ID"),
     ],
 )
-def test_a_document_that_is_no_cdevent_is_rejected(value: bytes, code: str) -> None:
+def test_invalid_cdevent_is_rejected(value: bytes, code: str) -> None:
     assert code_of(CDEvents(SETTINGS), value) == code
 
 
 # --- the pages --------------------------------------------------------------------------------------------------
 
 
-def test_the_records_printed_in_the_pages_are_taken() -> None:
+def test_documented_example_records_are_accepted() -> None:
     pages = Path(__file__).parents[3] / "docs" / "sources"
     printed = (pages / "canonical.md").read_text(encoding="utf-8").split("```json\n")[1].split("```")[0]
     (event,) = Canonical(SETTINGS).map(printed.encode(), ()).events

@@ -95,7 +95,7 @@ def test_an_invalid_rule_names_its_setting(own: dict[str, Any], place: str) -> N
         mapped({}, **own)
 
 
-def test_long_texts_never_cost_the_event() -> None:
+def test_oversized_text_is_truncated_or_dropped_and_event_is_kept() -> None:
     event = mapped({"series": "s" * 300, "message": "m" * 2_000, "url": "https://a/" + "u" * 1_024, "phase": "failed"})
     assert len(event.series) == 256
     assert len(event.message) == 1_024

@@ -56,7 +56,7 @@ def told(job: Job) -> tuple[str, ...]:
 
 
 @pytest.mark.parametrize(("name", "file"), FILES)
-def test_the_fold_and_the_rules_written_down_once_more_agree(name: str, file: str) -> None:
+def test_fold_agrees_with_reference_reducer_in_any_order(name: str, file: str) -> None:
     events = read(name, file)
     expected = {
         key: (
@@ -76,7 +76,7 @@ def test_the_fold_finds_the_described_contradictions_and_no_other() -> None:
     assert sorted(key for key, job in jobs.items() if job.rivals) == sorted(CONTRADICTED)
 
 
-def test_the_fold_ends_every_openlineage_run_as_the_table_says() -> None:
+def test_fold_gives_expected_phase_for_every_openlineage_run() -> None:
     jobs = folded(read(*FILES[0]))
     with (DATA / "openlineage" / "runs.expected.tsv").open(encoding="utf-8") as lines:
         for row in csv.DictReader(lines, delimiter="\t"):
@@ -85,7 +85,7 @@ def test_the_fold_ends_every_openlineage_run_as_the_table_says() -> None:
 
 
 @pytest.mark.slow
-def test_the_fold_ends_all_54042_borg_jobs_as_the_trace_says() -> None:
+def test_fold_matches_the_trace_for_all_54042_borg_jobs() -> None:
     phases = {0: "PENDING", 1: "RUNNING", 2: "FAILED", 3: "FAILED", 4: "SUCCEEDED", 5: "CANCELLED", 6: "INCONCLUSIVE"}
     path = SHIPPED / "borg-jobs.csv.gz"
     last: dict[str, tuple[int, int]] = {}

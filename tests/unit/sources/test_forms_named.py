@@ -35,7 +35,7 @@ FORMS = {
 
 
 @pytest.mark.parametrize(("text", "remedy"), FORMS.values(), ids=FORMS)
-def test_another_form_of_a_known_system_is_refused_with_the_way_out(tmp_path: Path, text: str, remedy: str) -> None:
+def test_unsupported_format_of_known_system_is_rejected_with_remedy(tmp_path: Path, text: str, remedy: str) -> None:
     (tmp_path / "jobs").write_text(text)
     with pytest.raises(UsageError, match="it looks like") as refusal:
         list(FileRecords([tmp_path / "jobs"]))

@@ -109,7 +109,7 @@ def last_codes(history: History) -> dict[int, int]:
 
 
 @pytest.mark.slow
-def test_all_54042_jobs_end_as_the_trace_says_in_any_order(jobs: MappedFile, job_history: History) -> None:
+def test_all_54042_jobs_match_the_trace_in_any_order(jobs: MappedFile, job_history: History) -> None:
     expected = truth(job_history)
     assert len(expected) == 54_042
     assert last_codes(job_history) == {4: 29_782, 5: 19_570, 3: 670, 2: 9, 6: 3, 1: 4_007, 0: 1}
@@ -157,7 +157,7 @@ def test_job_ids_over_32_bits_stay_exact(job_history: History) -> None:
 
 
 @pytest.mark.slow
-def test_the_3_events_with_missing_info_1_say_so_in_word_and_reason(jobs: MappedFile) -> None:
+def test_missing_info_1_appears_in_status_of_3_lost_events(jobs: MappedFile) -> None:
     marked = [event for event in jobs.events if "missing-info" in event.word]
     assert [(e.word, e.reason, e.phase) for e in marked] == [("LOST missing-info 1", "LOST", "INCONCLUSIVE")] * 3
 
@@ -218,7 +218,7 @@ def test_job_6377830001_without_task_records_is_a_job_like_others(rare: MappedFi
 
 
 @pytest.mark.slow
-def test_all_25006_tasks_end_as_the_trace_says_in_any_order(tasks: MappedFile, task_history: History) -> None:
+def test_all_25006_tasks_match_the_trace_in_any_order(tasks: MappedFile, task_history: History) -> None:
     expected = truth(task_history)
     assert last_codes(task_history) == {4: 14_490, 5: 2_805, 3: 31, 1: 7_635, 0: 45}
     assert len(expected) == 25_006
@@ -238,7 +238,7 @@ def test_tasks_of_1324_jobs_name_their_job_as_parent_and_root(tasks: MappedFile)
 
 
 @pytest.mark.slow
-def test_7581_tasks_begin_without_a_submit_and_3684_of_them_with_their_finish(
+def test_7581_tasks_lack_a_submit_and_3684_of_them_start_with_finish(
     task_history: History, task_states: dict[str, State]
 ) -> None:
     cut = [name for name, events in task_history.items() if events[0][1] != 0]
@@ -260,7 +260,7 @@ def test_436_tasks_have_more_than_one_attempt(task_states: dict[str, State]) -> 
 
 
 @pytest.mark.slow
-def test_even_finish_is_left_again_so_no_ending_is_final_by_its_word(
+def test_tasks_can_reopen_after_terminal_events_including_finish(
     tasks: MappedFile, task_history: History, task_states: dict[str, State]
 ) -> None:
     left: Counter[int] = Counter()
@@ -292,7 +292,7 @@ def test_the_machine_id_is_only_the_label_node(source: GoogleBorg) -> None:
     assert placed == unplaced
 
 
-def test_one_row_in_full(source: GoogleBorg) -> None:
+def test_row_maps_to_all_event_fields(source: GoogleBorg) -> None:
     (event,) = source.map(b"5611824441,2,6251812952,1,user,3,label,logical", ()).events
     assert event.job == "default/google-borg/default/job/6251812952"
     assert event.at == "5611824441000"
@@ -305,7 +305,7 @@ def test_one_row_in_full(source: GoogleBorg) -> None:
     assert event.labels == {"class": "3", "user": "user"}
 
 
-def test_a_name_that_is_no_utf_8_costs_no_ending(source: GoogleBorg) -> None:
+def test_invalid_utf_8_name_does_not_affect_the_phase(source: GoogleBorg) -> None:
     (event,) = source.map(b"1,,1,4,u,0,a\xffb,l", ()).events
     assert event.phase == "SUCCEEDED"
     assert event.name == "a\ufffdb"
@@ -318,7 +318,7 @@ def test_the_time_after_the_trace_is_unknown(source: GoogleBorg) -> None:
     assert event.phase == "CANCELLED"
 
 
-def test_a_code_that_nobody_knows_is_kept_and_ends_nothing(source: GoogleBorg) -> None:
+def test_unknown_event_code_is_kept_and_not_terminal(source: GoogleBorg) -> None:
     mapped = source.map(b"1,,1,9,0", ())
     assert mapped.events[0].phase == "UNKNOWN"
     assert mapped.events[0].word == "code 9"
@@ -340,13 +340,13 @@ LOST = b"910000000,1,5421027443,6,u,2,n,l"
     ],
     ids=["a column with empty cells", "all as fractions", "numbered", "quoted", "semicolons", "tabs"],
 )
-def test_a_row_that_was_saved_again_says_the_same(source: GoogleBorg, saved: bytes) -> None:
+def test_reexported_row_maps_like_the_original(source: GoogleBorg, saved: bytes) -> None:
     assert source.map(saved, ()) == source.map(LOST, ())
     assert source.looks_like(saved, ())
 
 
 @pytest.mark.parametrize("empty", [b"", b"NaN", b"nan", b"NA", b"NULL", b"None", b"\\N"])
-def test_an_empty_cell_is_empty_whatever_was_written_there(source: GoogleBorg, empty: bytes) -> None:
+def test_null_placeholders_are_read_as_empty_cells(source: GoogleBorg, empty: bytes) -> None:
     row = b"910000000,%s,5421027443,4,2"
     assert source.map(row % empty, ()) == source.map(row % b"", ())
 
@@ -361,7 +361,7 @@ def test_an_empty_cell_is_empty_whatever_was_written_there(source: GoogleBorg, e
         b",0,1,2,3,4",
     ],
 )
-def test_a_line_of_titles_is_no_job(source: GoogleBorg, titles: bytes) -> None:
+def test_header_row_is_ignored(source: GoogleBorg, titles: bytes) -> None:
     assert source.map(titles, ()) == NOTHING
 
 

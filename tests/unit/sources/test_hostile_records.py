@@ -64,7 +64,7 @@ def sound(name: str) -> bytes:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_the_frame_of_these_tests_is_sound(name: str) -> None:
+def test_baseline_record_is_valid(name: str) -> None:
     assert code(name, sound(name)) == ""
     assert len(map_record(SOURCES[name], Reading(sound(name))).events) >= 1
 
@@ -103,13 +103,13 @@ def test_the_frame_of_these_tests_is_sound(name: str) -> None:
         "backslashes without end",
     ],
 )
-def test_damaged_and_oversized_json_is_refused_by_name_and_odd_text_not(name: str, change: Any, expected: str) -> None:
+def test_damaged_or_oversized_json_is_rejected_but_odd_text_is_accepted(name: str, change: Any, expected: str) -> None:
     assert code(name, change(sound(name))) == expected
 
 
 @pytest.mark.parametrize("name", JSON_NAMES)
 @pytest.mark.parametrize("value", [b"", b"null", b"7", b'"text"', b"[]", b"\x00" * 64])
-def test_bytes_that_are_no_record_are_refused(name: str, value: bytes) -> None:
+def test_non_record_bytes_are_rejected(name: str, value: bytes) -> None:
     empty_page = {""} if value == b"[]" and name in ("github", "gitlab", "jenkins") else set()
     assert code(name, value) in {"BAD_JSON", "NOT_AN_OBJECT", "NO_EVENTS"} | empty_page
 
@@ -124,7 +124,7 @@ def test_large_records_within_the_limit_take_bounded_time(name: str) -> None:
 
 
 @pytest.mark.slow
-def test_a_history_of_many_events_a_list_of_many_objects_and_a_page_of_many_runs_take_bounded_time() -> None:
+def test_large_histories_lists_and_pages_take_bounded_time() -> None:
     first = SOUND["temporal"]["events"][0]
     events = [first, *({"eventId": n, "eventType": "TimerFired"} for n in range(2, 50_000))]
     assert code("temporal", json.dumps({"events": events}).encode()) == ""
@@ -135,14 +135,14 @@ def test_a_history_of_many_events_a_list_of_many_objects_and_a_page_of_many_runs
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_every_cut_of_a_real_record_is_refused_or_kept_by_the_rules(name: str) -> None:
+def test_truncated_real_record_is_rejected_or_maps_to_valid_events(name: str) -> None:
     for reading in RECORDS[name][:: max(1, len(RECORDS[name]) // 12)]:
         for place in range(0, len(reading.value), max(1, len(reading.value) // 25)):
             assert_valid_mapping(SOURCES[name], reading.value[:place], reading.headers)
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_a_bad_record_loses_no_neighbour(name: str, tmp_path: Path) -> None:
+def test_bad_record_does_not_affect_other_records(name: str, tmp_path: Path) -> None:
     good = [one.value for one in RECORDS[name][:6]]
     path = tmp_path / "records"
     path.write_bytes(b"\n".join([*good[:3], b'{"cut', b"\xff\xfe\x00", *good[3:]]) + b"\n")
@@ -154,7 +154,7 @@ def test_a_bad_record_loses_no_neighbour(name: str, tmp_path: Path) -> None:
 
 @settings(FUZZ, max_examples=300)
 @given(name=st.sampled_from(NAMES), value=st.binary(max_size=400))
-def test_random_bytes_never_raise_anything_else(name: str, value: bytes) -> None:
+def test_random_bytes_raise_only_rejections(name: str, value: bytes) -> None:
     assert_valid_mapping(SOURCES[name], value)
     assert_valid_mapping(SOURCES[name], b"{" + value)
 
@@ -186,7 +186,7 @@ def places(value: Any, path: tuple[Any, ...] = ()) -> list[tuple[Any, ...]]:
 @pytest.mark.slow
 @settings(FUZZ, max_examples=400)
 @given(data=st.data())
-def test_real_records_with_any_member_changed_never_raise_anything_else(data: st.DataObject) -> None:
+def test_real_records_with_mutated_fields_raise_only_rejections(data: st.DataObject) -> None:
     name = data.draw(st.sampled_from(JSON_NAMES))
     reading = data.draw(st.sampled_from(RECORDS[name]))
     record = json.loads(reading.value)
@@ -206,7 +206,7 @@ def test_real_records_with_any_member_changed_never_raise_anything_else(data: st
 
 @settings(FUZZ, max_examples=300)
 @given(data=st.data())
-def test_real_records_with_bytes_changed_never_raise_anything_else(data: st.DataObject) -> None:
+def test_real_records_with_mutated_bytes_raise_only_rejections(data: st.DataObject) -> None:
     name = data.draw(st.sampled_from(NAMES))
     value = bytearray(data.draw(st.sampled_from(RECORDS[name])).value)
     for _ in range(data.draw(st.integers(1, 6))):
@@ -217,7 +217,7 @@ def test_real_records_with_bytes_changed_never_raise_anything_else(data: st.Data
 @pytest.mark.slow
 @settings(FUZZ, max_examples=300)
 @given(data=st.data())
-def test_rows_with_any_cell_changed_never_raise_anything_else(data: st.DataObject) -> None:
+def test_rows_with_mutated_cells_raise_only_rejections(data: st.DataObject) -> None:
     cells = data.draw(st.sampled_from(RECORDS["slurm"])).value.decode().split("|")
     words = st.sampled_from(
         ["", "Unknown", "None assigned", "9" * 30, "99999-99:99:99", "0:0:0", "-1", "4700_[1-3]", "٣", "x" * 900]
@@ -229,7 +229,7 @@ def test_rows_with_any_cell_changed_never_raise_anything_else(data: st.DataObjec
 
 @settings(FUZZ, max_examples=200)
 @given(header=st.sampled_from(["X-GitHub-Event", "sacct-columns", "other"]), content=st.none() | st.binary(max_size=60))
-def test_headers_from_outside_never_raise_anything_else(header: str, content: bytes | None) -> None:
+def test_arbitrary_headers_raise_only_rejections(header: str, content: bytes | None) -> None:
     for name in NAMES:
         assert_valid_mapping(SOURCES[name], RECORDS[name][0].value, ((header, content),))
 

@@ -26,12 +26,12 @@ def phases(events):
     return {key: ("CONFLICT", "") if job.conflict else (job.phase, job.reason) for key, job in jobs}
 
 
-def test_these_sources_have_a_table():
+def test_ci_and_kubernetes_sources_have_expected_job_tables():
     assert {"github", "gitlab", "jenkins", "kubernetes"} <= set(NAMES)
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_every_job_ends_as_its_table_says_in_any_order(name):
+def test_every_job_reaches_its_expected_state_in_any_order(name):
     rows = read_table(DATA / NAMES[name].files[0].parent.name / "jobs.expected.tsv")
     truth = {f"default/{name}/default/{row['job']}": (row["expected"], row["reason"]) for row in rows}
     assert len(truth) == len(rows) > 10
@@ -45,7 +45,7 @@ def test_every_job_ends_as_its_table_says_in_any_order(name):
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_every_record_is_known_by_its_shape(name):
+def test_every_record_is_detected_by_shape(name):
     sources = build()
     for file in NAMES[name].files:
         for reading in sources[name].read(file):

@@ -23,5 +23,5 @@ KEPT = {
 
 
 @pytest.mark.parametrize(("source", "value"), KEPT.values(), ids=KEPT)
-def test_an_input_that_once_broke_a_rule_breaks_none(source: str, value: bytes) -> None:
+def test_fuzz_regression_input_is_rejected_or_maps_to_valid_events(source: str, value: bytes) -> None:
     assert_valid_mapping(source_by_name(source), value)

@@ -78,5 +78,7 @@ def here(made: Path) -> str:
     ],
     ids=["east", "west"],
 )
-def test_zone_locale_and_hash_seed_change_no_answer(made: Path, here: str, surroundings: dict[str, str]) -> None:
+def test_output_is_independent_of_zone_locale_and_hash_seed(
+    made: Path, here: str, surroundings: dict[str, str]
+) -> None:
     assert digest(made, **surroundings) == here

@@ -93,7 +93,7 @@ def test_a_secret_is_masked_also_where_the_source_cuts_it(secret, before):
     assert "***" in event["message"]
 
 
-def test_one_pass_suspects_the_same_records_as_a_check_of_each():
+def test_batch_secret_scan_matches_per_record_scan():
     rules = EventRules("canonical", RuleSettings())
     harmless = [b"", b"x", b"two\nlines", "wörd".encode(), b"\xff\xc3", b"pass", b"word"]
     suspects = [b"\\", b"a\\", b"\xff\npassw", *((form % secret).encode() for form, secret in FORMS)]

@@ -32,18 +32,18 @@ def line_rounds() -> Rounds:
     return rounds
 
 
-def test_twice_the_cost_of_theirs_is_half_the_ratio() -> None:
+def test_ratio_is_their_cost_divided_by_ours() -> None:
     ratio = ratio_of("ours_to_theirs", [10.0, 10.0, 40.0], [20.0, 5.0, 40.0])
     assert ratio.rounds == [2.0, 0.5, 1.0]
     assert ratio.median == 1.0
 
 
-def test_rounds_that_nobody_else_did_are_refused() -> None:
+def test_mismatched_round_counts_are_rejected() -> None:
     with pytest.raises(ValueError, match="shorter"):
         ratio_of("ours_to_theirs", [10.0, 10.0], [20.0])
 
 
-def test_the_line_is_the_sum_of_its_services() -> None:
+def test_pipeline_cost_is_the_sum_of_its_services() -> None:
     found = {ratio.name: ratio.rounds for ratio in line_rounds().ratios()}
     assert found["reconciler_to_warm_streams"] == pytest.approx([2.0, 1.0, 1.0])
     assert found["reconciler_to_warm_same_work"] == pytest.approx([3.0, 1.0, 8.0])
@@ -51,7 +51,7 @@ def test_the_line_is_the_sum_of_its_services() -> None:
     assert found["line_to_warm_same_work"] == pytest.approx([0.6, 0.2, 1.6])
 
 
-def test_of_new_processes_the_start_counts_for_each() -> None:
+def test_cold_ratios_include_startup_of_each_process() -> None:
     found = {ratio.name: ratio.rounds for ratio in line_rounds().ratios()}
     assert found["reconciler_to_streams"] == pytest.approx([2.0, 2.0, 50 / 15])
     assert found["line_to_same_work"] == pytest.approx([70 / 120, 70 / 120, 70 / 70])
@@ -65,7 +65,7 @@ def test_without_a_compiler_there_are_no_ratios() -> None:
     assert len(rounds.rows()) == 5
 
 
-def test_the_document_says_middle_and_spread() -> None:
+def test_document_reports_median_and_spread() -> None:
     found = document([ratio_of("ours_to_theirs", [1.0, 1.0, 1.0], [3.0, 1.0, 2.0])], {"commit": "c", "machine": "m"})
     assert found == {
         "commit": "c",
@@ -106,7 +106,7 @@ def test_a_run_writes_its_ratios(
     ("words", "said"),
     [(["lines"], "lines: use line, realistic, serve"), (["--json", "nowhere/ratios.json"], "there is no such folder")],
 )
-def test_a_slip_is_told_before_minutes_are_spent(
+def test_invalid_arguments_fail_before_the_benchmark_runs(
     words: list[str], said: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(SystemExit) as ended:

@@ -45,7 +45,7 @@ def test_crash_forked(tmp_path):
     if not IS_RETRY:
         running = forked(tmp_path)
         os.system(f"kill -9 {running.pid}")
-        running.ends(-9)
+        running.assert_exits(-9)
 
 @pytest.mark.provokes_crash("SIGKILL")
 def test_declared(): run(DIES)

@@ -76,14 +76,14 @@ def is_refused(proxy: FaultProxy) -> bool:
         return True
 
 
-def test_calm_passes_everything(proxy: FaultProxy) -> None:
+def test_calm_mode_forwards_all_traffic(proxy: FaultProxy) -> None:
     with connect(proxy) as one, connect(proxy) as two:
         assert answer(one, b"hello") == b"hello"
         assert answer(two, b"again") == b"again"
     assert proxy.connections == 2
 
 
-def test_delay_takes_its_time_and_keeps_the_bytes(proxy: FaultProxy) -> None:
+def test_delay_mode_adds_latency_and_preserves_bytes(proxy: FaultProxy) -> None:
     with connect(proxy) as client:
         proxy.mode = Mode.DELAY
         began = time.monotonic()
@@ -91,7 +91,7 @@ def test_delay_takes_its_time_and_keeps_the_bytes(proxy: FaultProxy) -> None:
         assert time.monotonic() - began >= 2 * proxy.delay_s
 
 
-def test_swallow_leaves_the_connection_open_and_silent(proxy: FaultProxy, server: _Server) -> None:
+def test_swallow_mode_drops_requests_and_keeps_the_connection_open(proxy: FaultProxy, server: _Server) -> None:
     with connect(proxy) as client:
         assert answer(client, b"a") == b"a"
         proxy.mode = Mode.SWALLOW
@@ -102,7 +102,7 @@ def test_swallow_leaves_the_connection_open_and_silent(proxy: FaultProxy, server
         assert server.seen == b"a"
 
 
-def test_deaf_lets_requests_through_and_no_answers(proxy: FaultProxy, server: _Server) -> None:
+def test_deaf_mode_forwards_requests_and_drops_responses(proxy: FaultProxy, server: _Server) -> None:
     with connect(proxy) as client:
         assert answer(client, b"a") == b"a"
         proxy.mode = Mode.DEAF
@@ -116,7 +116,7 @@ def test_deaf_lets_requests_through_and_no_answers(proxy: FaultProxy, server: _S
             time.sleep(0.01)
 
 
-def test_a_stream_with_a_hole_is_reset_and_a_new_one_is_whole(proxy: FaultProxy) -> None:
+def test_connection_with_dropped_bytes_is_reset_and_new_one_works(proxy: FaultProxy) -> None:
     with connect(proxy) as client:
         proxy.mode = Mode.DEAF
         client.sendall(b"x")

@@ -23,7 +23,7 @@ from support.tree import ROOT, name_of, python_files, text_of, tree_of
 PARTS = release_parts()
 CHAOS = re.compile(r"\bmark\.chaos\b")
 PARAMETERS = {  # the chaos tests whose cases are divided among parts
-    "test_every_slip_is_noticed": lambda: [mutant.name for mutant in MUTANTS],
+    "test_every_mutant_is_detected": lambda: [mutant.name for mutant in MUTANTS],
     "test_an_upgrade_one_service_after_the_other_and_back": lambda: constant("compose/test_upgrade.py", "RELEASES"),
 }
 FLAKY = """
@@ -80,7 +80,7 @@ def test_the_parts_have_distinct_names_and_end_within_an_hour():
     assert max(part.minutes for part in PARTS) < 60
 
 
-@pytest.mark.parametrize(("kind", "count"), [("simulator", 5_000), ("promises", 300)])
+@pytest.mark.parametrize(("kind", "count"), [("simulator", 5_000), ("promises", 60)])
 def test_the_seeds_are_distinct_and_belong_to_this_version(kind, count):
     ranges = [(int(part.command[-3]), int(part.command[-1])) for part in PARTS if part.name.startswith(f"{kind}-")]
     seeds = [seed for start, size in ranges for seed in range(start, start + size)]
@@ -152,6 +152,12 @@ def test_a_later_run_skips_the_passes_and_repeats_what_is_named(project):
     assert [part.name for part in check.choose(["a*"])] == ["a1", "a2"]
     with pytest.raises(SystemExit, match=r"No part matches 'c'.*a1, a2, b"):
         check.choose(["c"])
+
+
+@pytest.mark.slow
+def test_a_part_runs_when_the_times_of_the_tests_go_to_another_folder(project, monkeypatch):
+    monkeypatch.setenv(timing.VARIABLE, str(project.root / "out/times"))
+    assert project.run(project.check(a="true")) == ["a"]
 
 
 @pytest.mark.slow

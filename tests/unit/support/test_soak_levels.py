@@ -73,7 +73,7 @@ def test_the_leaks_of_a_real_process_are_found():
             process.stdout.readline()
             for key, value in ((b"timetable/%d" % at, b"{}"), (b"alert/%d" % at, b"{}"), (b"alert/%d" % at, None)):
                 notes.read(key, value)
-            samples.append(Sample(at, *resources_of([process.pid]), *notes.figures()))
+            samples.append(Sample(at, *resources_of([process.pid]), *notes.metrics()))
             process.stdin.write(b"\n")
             process.stdin.flush()
         process.kill()

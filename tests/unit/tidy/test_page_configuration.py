@@ -24,7 +24,7 @@ collectors.lab.url = "https://temporal.example.com"
 """
 
 
-def test_every_setting_has_its_line_and_default() -> None:
+def test_every_setting_is_documented_with_its_default() -> None:
     known = dict(defaults())
     assert {"namespace", "sites.SITE.redis.url", "sources.SOURCE.zone"} <= known.keys()
     assert {setting_of(line): default for line, default in SETTINGS} == known, f"{PAGE}: one line for each setting"
@@ -36,7 +36,7 @@ def test_every_setting_has_its_line_and_default() -> None:
     [EXAMPLE, LOGIN, "\n".join([*(line for line, _ in SETTINGS), MAIL, COLLECTORS])],
     ids=["whole", "login", "lines"],
 )
-def test_the_loader_takes_what_is_shown(text: str, tmp_path: Path) -> None:
+def test_documented_examples_load(text: str, tmp_path: Path) -> None:
     file = tmp_path / "finality.toml"
     file.write_text(text)
     context = load_context(str(file))
@@ -44,7 +44,7 @@ def test_the_loader_takes_what_is_shown(text: str, tmp_path: Path) -> None:
         assert KafkaSettings.of(site.kafka).servers
 
 
-def test_the_complete_example_leaves_out_logins_only() -> None:
+def test_complete_example_covers_every_top_level_key_and_two_sites() -> None:
     document = tomllib.loads(EXAMPLE)
     assert document.keys() == {path.partition(".")[0] for path, _ in defaults()}
     assert len(document["sites"]) == 2

@@ -25,7 +25,7 @@ def test_the_page_is_up_to_date() -> None:
     assert page() == TEXT, f"The table of fields is out of date. Run: {COMMAND}"
 
 
-def test_every_field_has_its_line() -> None:
+def test_every_contract_field_is_documented_once() -> None:
     assert len(FIELDS) > 30
     assert len(LINES) == len(LINE.findall(TEXT)), f"{PAGE} names a field twice"
     missing = FIELDS.keys() - LINES.keys()
@@ -35,7 +35,7 @@ def test_every_field_has_its_line() -> None:
 
 
 @pytest.mark.parametrize("path", LINES)
-def test_a_line_says_type_and_default(path: str) -> None:
+def test_field_entry_documents_type_and_default(path: str) -> None:
     field = FIELDS[path]
     (_, kind, means) = LINES[path]
     assert ("required" in kind) == field.required
@@ -58,7 +58,7 @@ EXCLUSIVE = (
 
 
 @pytest.mark.parametrize("chosen", EXCLUSIVE, ids=min)
-def test_the_examples_are_one_sound_contract(chosen: set[str]) -> None:
+def test_field_examples_combine_into_a_valid_contract(chosen: set[str]) -> None:
     """As `finality contracts check` judges it, without a warning."""
     document: dict[str, Any] = {}
     for path, (example, _, _) in LINES.items():
@@ -75,12 +75,12 @@ def test_the_examples_are_one_sound_contract(chosen: set[str]) -> None:
     assert contract is not None
 
 
-def test_the_contract_at_the_top_is_sound() -> None:
+def test_guide_example_contract_is_valid() -> None:
     (shown,) = re.findall(r"^```yaml\n(.*?)^```$", GUIDE, re.M | re.S)
     assert load_contract(shown, PAGE)[1] == []
 
 
-def test_all_that_a_condition_may_use_is_named() -> None:
+def test_all_condition_variables_and_functions_are_documented() -> None:
     (part,) = re.findall(r"^## Conditions\n(.*?)^## ", GUIDE, re.M | re.S)
     facts = {*cel.Facts._fields} & {"fenced", "labels", "metrics"}
     names = {*cel._TEXTS, *cel._NUMBERS, *cel._FUNCTIONS, *facts}

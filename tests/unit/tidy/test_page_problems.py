@@ -85,12 +85,12 @@ def compare(heading: str, known: set[str], there: list[str]) -> None:
     assert not gone, f"no code gives {', '.join(sorted(gone))} any more: take it out of '{heading}' in docs/PROBLEMS.md"
 
 
-def test_every_fault_has_its_line() -> None:
+def test_every_fault_is_documented() -> None:
     faults = {error.name for error in of_the_broker() if isinstance(error, IntegrityFault)}
     compare("Faults", first_words("IntegrityFault") | faults, written("Faults"))
 
 
-def test_every_rejection_has_its_line() -> None:
+def test_every_rejection_is_documented() -> None:
     remedies = next(
         node for node in nodes() if isinstance(node, ast.AnnAssign) and getattr(node.target, "id", "") == "_REMEDIES"
     )
@@ -99,7 +99,7 @@ def test_every_rejection_has_its_line() -> None:
     compare("Rejected records", known, written("Rejected records"))
 
 
-def test_every_alert_has_its_line() -> None:
+def test_every_alert_is_documented() -> None:
     compare("Alerts", first_words("Alert", "_alert") | {*FAILURE_NAMES, *MONITOR_NAMES}, written("Alerts"))
     causes = {code for node in nodes() if isinstance(node, ast.Assign) for code in _assigned_cause(node)}
     causes |= {code for node in nodes() if isinstance(node, ast.Call) for code in _of_quarantine(node)}
@@ -109,7 +109,7 @@ def test_every_alert_has_its_line() -> None:
     compare("Alerts", causes | conditional, written("Alerts", 1))
 
 
-def test_every_state_that_services_tell_has_its_line() -> None:
+def test_every_logged_service_state_is_documented() -> None:
     """But those for developers."""
     calls = [node for node in nodes() if isinstance(node, ast.Call) and node.args]
     named = [node for node in calls if getattr(node.func, "id", getattr(node.func, "attr", "")) in TELL]
@@ -148,5 +148,5 @@ def _chosen_cause(node: ast.Assign) -> Iterator[str]:
 @pytest.mark.parametrize(
     "error", [kind for kind in vars(errors).values() if isinstance(kind, type) and issubclass(kind, FinalityError)]
 )
-def test_every_exit_code_has_its_line(error: type[FinalityError]) -> None:
+def test_every_exit_code_is_documented(error: type[FinalityError]) -> None:
     assert str(error.exit_code) in {row[0] for row in rows("Exit codes")}

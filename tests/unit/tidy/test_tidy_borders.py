@@ -233,7 +233,7 @@ def core_files() -> list[Path]:
     return [path for path in python_files() if any(map(path.is_relative_to, rooms))]
 
 
-def test_the_core_uses_a_white_list_only() -> None:
+def test_core_imports_only_allowed_modules() -> None:
     """No I/O, clock, chance, threads, environment or logging can enter the core unseen."""
     wrong = [
         f"{name_of(path)}: {module}"
@@ -280,13 +280,13 @@ def test_the_refold_shares_no_module_with_the_fold() -> None:
 
 
 @pytest.mark.parametrize("name", ["cel", "vote_signatures"])
-def test_the_borders_to_libraries_know_nothing_else_of_us(name: str) -> None:
+def test_library_wrappers_import_no_other_finality_module(name: str) -> None:
     """Fold and refold both stand on them, so nothing of either may hide behind them."""
     modules = set(imports(tree_of(PACKAGE / "core" / f"{name}.py")))
     assert set() == {module for module in modules if module.startswith("finality")}
 
 
-def test_threads_stand_in_known_places_only() -> None:
+def test_threads_are_used_only_in_allowed_modules() -> None:
     """Loops are single-threaded; each exception has its reason in `THREADS`."""
     users = {
         name_of(path).removeprefix("services/finality/")
@@ -298,7 +298,7 @@ def test_threads_stand_in_known_places_only() -> None:
     assert set() == {name for name in users if name not in THREADS and not name.startswith(TESTS_MAY_THREAD)}
 
 
-def test_exceptions_for_threads_are_in_use() -> None:
+def test_thread_allow_list_has_no_missing_files() -> None:
     """An exception that nobody needs is an open door."""
     assert [name for name in THREADS if not (PACKAGE / name).is_file() and not (ROOT / name).is_file()] == []
 
@@ -328,13 +328,13 @@ def test_no_producer_is_closed_in_kafka() -> None:
         (PROCESS_WORDS, "see issu" + "e 12"),
     ],
 )
-def test_the_patterns_find_what_they_look_for(pattern: re.Pattern[str], text: str) -> None:
+def test_forbidden_text_patterns_match_their_examples(pattern: re.Pattern[str], text: str) -> None:
     """A search that cannot find anything proves nothing."""
     assert pattern.search(text)
 
 
 @pytest.mark.parametrize("pattern", [HOSTS, MACHINE_PATH, PROCESS_WORDS], ids=["hosts", "paths", "process"])
-def test_no_file_speaks_of_registries_this_machine_or_how_it_was_made(pattern: re.Pattern[str]) -> None:
+def test_no_file_mentions_registry_hosts_local_paths_or_process_notes(pattern: re.Pattern[str]) -> None:
     """The project works from any registry and any folder, and speaks only of itself."""
     found = [
         f"{name_of(path)}:{number} {line.strip()[:80]}"

@@ -18,7 +18,7 @@ LINK = re.compile(r"\[[^\]]*\]\(([^)\s]+)\)")
 NAMED = re.compile(r"`([a-z_]+(?:/[\w.*-]+)+/?)`")
 DOCUMENTS = [path for path in files() if path.suffix == ".md" and "LICENSES" not in path.parts]
 REFERENCE = ROOT / "docs" / "reference"  # Readers search these pages, so they may have any length.
-MOST_LINES = 300  # of a document; what is longer is split
+MAX_LINES = 300  # of a document; what is longer is split
 
 
 def ids_of(text: str) -> set[str]:
@@ -43,7 +43,7 @@ def anchors_of(path: Path) -> set[str]:
     return {re.sub(r"[^\w\- ]", "", heading.lower()).strip().replace(" ", "-") for heading in headings}
 
 
-def test_the_table_of_invariants_is_whole() -> None:
+def test_invariant_table_is_complete() -> None:
     rows = re.findall(r"^\| (I\d+) \|", text_of(ARCHITECTURE) or "", re.M)
     assert rows == [f"I{number}" for number in range(1, 14)]
 
@@ -60,7 +60,7 @@ def test_every_invariant_is_quoted_where_it_is_enforced(number: int) -> None:
 
 
 @pytest.mark.parametrize("path", DOCUMENTS, ids=name_of)
-def test_links_lead_somewhere(path: Path) -> None:
+def test_relative_links_and_anchors_resolve(path: Path) -> None:
     broken = []
     for link in LINK.findall(text_of(path) or ""):
         if re.match(r"[a-z]+:", link):
@@ -97,7 +97,7 @@ def test_documents_that_code_names_exist() -> None:
 
 @pytest.mark.parametrize("path", [path for path in DOCUMENTS if not path.is_relative_to(REFERENCE)], ids=name_of)
 def test_a_document_has_at_most_300_lines(path: Path) -> None:
-    assert len((text_of(path) or "").splitlines()) <= MOST_LINES
+    assert len((text_of(path) or "").splitlines()) <= MAX_LINES
 
 
 def test_the_runbook_of_released_alert_rules_keeps_its_url() -> None:
@@ -114,13 +114,13 @@ def test_only_the_internals_and_the_release_notes_name_a_fold_version() -> None:
     assert [name_of(path) for path in pages if re.search(r"(?i)fold\s+versions?\s+\d", text_of(path) or "")] == []
 
 
-def test_the_glossary_says_each_word_once_in_order() -> None:
+def test_glossary_terms_are_unique_and_sorted() -> None:
     words = re.findall(r"^\| ([a-z][a-z ]*?) \|", text_of(ROOT / "docs/reference/GLOSSARY.md") or "", re.M)[1:]
     assert len(words) > 20
     assert words == sorted(set(words))
 
 
-def test_the_rules_that_code_names_are_written_down() -> None:
+def test_rule_ids_cited_in_code_are_defined() -> None:
     """L rules stand with the leadership, T rules with the transactions; nobody quotes one that is in neither."""
     leader = text_of(PACKAGE / "workers" / "reconciler" / "leader.py") or ""
     transactions = text_of(PACKAGE / "kafka" / "client" / "transaction.py") or ""

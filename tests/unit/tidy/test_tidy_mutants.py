@@ -12,6 +12,6 @@ from support.tree import PACKAGE
 
 
 @pytest.mark.parametrize("mutant", MUTANTS, ids=lambda mutant: mutant.name)
-def test_the_line_of_a_slip_is_there_once(mutant: Mutant) -> None:
+def test_each_mutant_target_occurs_exactly_once(mutant: Mutant) -> None:
     times = (PACKAGE / mutant.file).read_text("utf-8").count(mutant.right)
     assert times == 1, f"change the slip {mutant.name!r} in tests/simulation/mutants.py: {mutant.file} has changed"

@@ -13,20 +13,19 @@ from support.tree import PACKAGE, nodes_of, python_files
 # The store, the functions that carry a collection's write to its thread, and the readers that filter by key.
 ALLOWED = {
     "core/notes.py": {"note_key", "Note", "table"},
-    "core/note_collections.py": {"note_key", "say", "changes_of", "table"},
-    "api/access/token_refresher.py": {"note_key", "say"},
-    "api/access/authenticator.py": {"say"},
-    "api/backend/notes.py": {"note_key", "say"},
-    "old_names/note_commands.py": {"note_key", "say"},
+    "core/note_collections.py": {"note_key", "put_note", "changes_of", "table"},
+    "api/access/token_refresher.py": {"note_key", "put_note"},
+    "api/access/authenticator.py": {"put_note"},
+    "api/backend/notes.py": {"note_key", "put_note"},
+    "old_names/note_commands.py": {"note_key", "put_note"},
     "api/intake/ping_pairing.py": {"note_key"},
     "kafka/notes_tail.py": {"note_key"},
 }
 
 
 def calls():
-    """The second state machine is left out. It cannot import the notes, and has an unrelated `say`."""
     for path in python_files():
-        if path.is_relative_to(PACKAGE) and not path.is_relative_to(PACKAGE / "verify/refold"):
+        if path.is_relative_to(PACKAGE):
             name = path.relative_to(PACKAGE).as_posix()
             yield from ((name, node) for node in nodes_of(path) if isinstance(node, ast.Call))
 
@@ -35,7 +34,14 @@ def raw_access(call):
     name = getattr(call.func, "attr", "") or getattr(call.func, "id", "")
     if name in ("note_key", "Note"):
         return name
-    if not isinstance(call.func, ast.Attribute) or name not in ("say", "one", "all", "count", "table", "changes_of"):
+    if not isinstance(call.func, ast.Attribute) or name not in (
+        "put_note",
+        "one",
+        "all",
+        "count",
+        "table",
+        "changes_of",
+    ):
         return ""
     is_on_notes = ast.unparse(call.func.value).endswith("notes")
     has_raw_shape = name != "count" and (len(call.args) >= 3 or any(isinstance(x, ast.Starred) for x in call.args))
@@ -49,7 +55,13 @@ def test_no_code_reads_or_writes_a_note_without_a_collection():
 
 @pytest.mark.parametrize(
     "code",
-    ["x.say(b'new/1', {}, now)", "given.say(*note)", "x.all('new', dict, now)", "notes.table('new')", "note_key(a, b)"],
+    [
+        "x.put_note(b'new/1', {}, now)",
+        "given.put_note(*note)",
+        "x.all('new', dict, now)",
+        "notes.table('new')",
+        "note_key(a, b)",
+    ],
 )
 def test_raw_access_is_recognised(code):
     assert raw_access(ast.parse(code, mode="eval").body)

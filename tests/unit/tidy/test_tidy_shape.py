@@ -9,14 +9,14 @@ from pathlib import Path
 
 from support.tree import PACKAGE, ROOT, files, name_of, nodes_of, python_files, statements, tree_of
 
-MOST_PACKAGES = 25
+MAX_PACKAGES = 25
 EMPTY_NAMES = {"utils", "util", "common", "helpers", "helper", "manager", "managers", "misc", "base_classes"}
 TOP_LEVEL = {"pyproject.toml", "README.md", "LICENSE", "Makefile", "compose.yaml"}
 TOP_FOLDERS = {"services", "schemas", "deploy", "tests", "docs"}
 
 
 def test_there_are_few_top_level_packages() -> None:
-    assert len(list(PACKAGE.glob("*/__init__.py"))) <= MOST_PACKAGES
+    assert len(list(PACKAGE.glob("*/__init__.py"))) <= MAX_PACKAGES
 
 
 def test_each_feature_says_where_to_start_reading() -> None:
@@ -28,13 +28,13 @@ def test_each_feature_says_where_to_start_reading() -> None:
         assert path.with_name(first[1]).is_file(), name_of(path)
 
 
-def test_two_test_files_have_two_names() -> None:
+def test_test_file_names_are_unique() -> None:
     """pytest collects only one of them when both are asked for at once, as `make chaos` does."""
     names = Counter(path.name for path in python_files() if path.name.startswith("test_"))
     assert [name for name, count in names.items() if count > 1] == []
 
 
-def test_no_file_or_class_has_an_empty_name() -> None:
+def test_no_file_or_class_has_a_generic_name() -> None:
     """A name that fits everything says nothing."""
     bad = [name_of(path) for path in files() if EMPTY_NAMES & set(re.split(r"[/._-]", name_of(path).lower()))]
     classes = [
@@ -46,7 +46,7 @@ def test_no_file_or_class_has_an_empty_name() -> None:
     assert bad + classes == []
 
 
-def test_every_module_begins_with_its_theory() -> None:
+def test_every_module_has_a_docstring() -> None:
     """What it is, the idea, what it leaves out; only an empty `__init__` has nothing to say."""
     silent = [
         name_of(path) for path in python_files() if tree_of(path).body and not (ast.get_docstring(tree_of(path)) or "")

@@ -19,7 +19,7 @@ from finality.core.quorum.snapshot import Snapshot, Unreadable, snapshot_of
 from finality.core.records import COPY, KIND, SEED, Record
 from finality.kafka.snapshots_topic import snapshots_in
 from finality.verify import FarLog, compare_logs
-from finality.verify.history import Run, Stored, verify_history
+from finality.verify.history import LogRange, Stored, verify_history
 from finality.verify.refold.hashing import digest_of
 from support.command import faults_of
 
@@ -72,13 +72,13 @@ def test_the_log_is_checked_from_wherever_it_starts(history: AgedHistory) -> Non
         assert verdict["ignored"] == {}
 
 
-def test_an_empty_log_is_not_called_checked(history: AgedHistory) -> None:
+def test_empty_log_has_no_checked_ranges(history: AgedHistory) -> None:
     verdict = history.verify(len(history.input), len(history.log))
     assert ranges(verdict) == []
     assert verdict["expired"] == history.snapshots[-1].marker.index
 
 
-def test_leftovers_at_the_start_of_a_log_are_no_damage(history: AgedHistory) -> None:
+def test_leftover_records_at_log_start_are_not_damage(history: AgedHistory) -> None:
     seed = Record(0, 0, None, None, ((KIND, SEED),))
     deposed = changed(history.log, 14, b'"term":2', b'"term":1')[14]
     first = block_at(history, 15)["first"]
@@ -151,7 +151,7 @@ def test_input_that_arrives_after_its_block_is_waited_for(history: AgedHistory) 
     arrived = history.input[:100]
 
     def verdict(wait: Callable[[int], bool]) -> dict[str, Any]:
-        inputs = Run(0, lambda offset: arrived[offset:], wait=wait)
+        inputs = LogRange(0, lambda offset: arrived[offset:], wait=wait)
         return verify_history(history.genesis, 0, HOME, Stored([run_of(history.log, 0)], [inputs]))
 
     assert verdict(lambda offset: False)["difference"]["class"] == "INPUT"
@@ -166,7 +166,7 @@ def parts(snapshot: Snapshot) -> list[tuple[bytes, bytes]]:
     return [(name + b" 0 2", snapshot.data[:half]), (name + b" 1 2", snapshot.data[half:])]
 
 
-def test_the_topic_tells_expired_and_unfinished_snapshots_from_damaged_ones(history: AgedHistory) -> None:
+def test_expired_and_unfinished_snapshots_are_not_reported_as_damaged(history: AgedHistory) -> None:
     one, two, three = map(parts, history.snapshots[:3])
 
     def read(first: int, *rows: tuple[bytes, bytes]) -> list[int | None]:

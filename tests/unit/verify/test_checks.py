@@ -16,12 +16,12 @@ from msgspec.structs import replace
 from finality.core.quorum.replica import Replica
 from finality.core.records import EVENT, GENESIS, KIND, SOURCE, Coordinate, Record, SourceMark
 from finality.core.records import encode_source as encode
-from finality.verify import Finding, check_log, check_outcomes, check_sent, compare_sequences, said_of_jobs
+from finality.verify import CheckFailure, check_log, check_outcomes, check_sent, compare_sequences, said_of_jobs
 from support.cases.workload import Workload, borg_rows
 from support.histories.made_history import GENESIS_VALUE, HOME, TOPIC, History
 
 
-def names_of(findings: list[Finding]) -> set[str]:
+def names_of(findings: list[CheckFailure]) -> set[str]:
     return {finding.name for finding in findings}
 
 
@@ -35,7 +35,7 @@ def history() -> History:
 # -- the log ----------------------------------------------------------------------------------------
 
 
-def test_a_whole_log_has_no_findings(history: History) -> None:
+def test_intact_log_has_no_findings(history: History) -> None:
     report = check_log(GENESIS_VALUE, 0, HOME, history.input, history.log)
     assert report.findings == []
     assert dict(report.writers) == {"boot": 1}
@@ -49,18 +49,18 @@ def test_a_repeated_block_is_ignored_and_counted(history: History) -> None:
     assert dict(report.ignored) == {"FIRST": 1}
 
 
-def test_a_lost_block_leaves_the_log_behind(history: History) -> None:
+def test_lost_block_is_reported_as_lost_and_behind(history: History) -> None:
     findings = history.check([*history.log[:9], *history.log[10:]])
     assert names_of(findings) == {"BEHIND", "LOST"}
     assert f"log offset {history.log[10].offset}" in findings[-1].place
 
 
-def test_swapped_blocks_leave_the_log_behind(history: History) -> None:
+def test_swapped_blocks_are_reported_as_swapped_and_behind(history: History) -> None:
     log = [*history.log[:8], history.log[9], history.log[8], *history.log[10:]]
     assert names_of(history.check(log)) == {"BEHIND", "SWAPPED"}
 
 
-def test_a_flipped_byte_leaves_the_log_behind(history: History) -> None:
+def test_flipped_byte_is_reported_as_flipped_and_behind(history: History) -> None:
     value = bytearray(history.log[9].value or b"")
     value[value.find(b"job") + 2] ^= 1
     log = [*history.log[:9], replace(history.log[9], value=bytes(value)), *history.log[10:]]
@@ -69,12 +69,12 @@ def test_a_flipped_byte_leaves_the_log_behind(history: History) -> None:
     assert f"log offset {history.log[9].offset}" in findings[-1].place
 
 
-def test_a_torn_block_leaves_the_log_behind(history: History) -> None:
+def test_torn_block_is_reported_as_torn_and_behind(history: History) -> None:
     torn = replace(history.log[9], value=(history.log[9].value or b"")[:-40])
     assert names_of(history.check([*history.log[:9], torn, *history.log[10:]])) == {"BEHIND", "TORN"}
 
 
-def test_damage_that_was_made_good_is_only_counted(history: History) -> None:
+def test_damage_followed_by_a_valid_copy_is_only_counted(history: History) -> None:
     """A torn copy before the whole block, and a block that came too early and came again, did no harm."""
     torn = replace(history.log[9], value=(history.log[9].value or b"")[:-40])
     report = check_log(
@@ -84,7 +84,7 @@ def test_damage_that_was_made_good_is_only_counted(history: History) -> None:
     assert dict(report.ignored) == {"UNREADABLE": 1, "FIRST": 1}
 
 
-def test_a_missing_end_is_behind(history: History) -> None:
+def test_missing_last_block_is_reported_as_behind(history: History) -> None:
     findings = history.check(history.log[:-1])
     assert names_of(findings) == {"BEHIND"}
 
@@ -106,7 +106,7 @@ def test_an_input_that_was_changed_after_it_was_certified_is_found(
     assert names_of(findings) <= expected
 
 
-def test_a_fold_that_computes_otherwise_is_found(history: History) -> None:
+def test_divergent_fold_result_is_detected(history: History) -> None:
     """Every chain value recomputes, a quorum signed it, and yet the input does not say so."""
     honest = Replica.feed
 
@@ -134,11 +134,11 @@ def sent_check(history: History, plant: Callable[[list[Record]], list[Record]]) 
     return names_of(findings), dict(dropped)
 
 
-def test_everything_that_was_sent_is_there_once(history: History) -> None:
+def test_intact_input_has_no_findings(history: History) -> None:
     assert sent_check(history, lambda rows: rows) == (set(), {})
 
 
-def test_a_repeat_is_dropped_and_no_finding(history: History) -> None:
+def test_duplicate_events_are_counted_without_a_finding(history: History) -> None:
     assert sent_check(history, lambda rows: [*rows[:50], *rows[40:50], *rows[50:]]) == (set(), {"repeat": 10})
 
 
@@ -173,7 +173,7 @@ def test_a_flipped_event_is_found(history: History) -> None:
     assert sent_check(history, plant) == ({"FLIPPED"}, {})
 
 
-def test_an_event_that_nobody_sent_is_found(history: History) -> None:
+def test_foreign_event_is_detected(history: History) -> None:
     def plant(rows: list[Record]) -> list[Record]:
         at = Coordinate(10**6, 0)
         mark = SourceMark(TOPIC, 0, 0, at, None, 0)
@@ -214,7 +214,7 @@ WANTED = [b"a", b"b", b"c", b"d", b"e"]
         ([], "BEHIND"),
     ],
 )
-def test_each_fault_in_a_sequence_has_its_name(found: list[bytes], name: str) -> None:
+def test_each_sequence_fault_is_classified(found: list[bytes], name: str) -> None:
     assert names_of(compare_sequences(WANTED, found, "entry")) == {name}
 
 
@@ -253,7 +253,7 @@ def test_a_wrong_outcome_is_found(change: Callable[[dict[str, Any]], Any], name:
     assert names_of(check_outcomes(wanted, said)) == {name}
 
 
-def test_truth_of_rows_is_what_an_undisturbed_fold_says() -> None:
+def test_workload_outcomes_match_a_fault_free_fold() -> None:
     """A larger piece of the trace: the outcomes that fault tests compare with are those of a run without faults."""
     work = Workload(borg_rows(2_000))
     replica = Replica(GENESIS_VALUE, 0, HOME)

@@ -70,7 +70,7 @@ def repeated(records: Records) -> Records:
 @pytest.mark.parametrize(
     ("plant", "name", "place"), [(flipped, "FLIPPED", 10), (lost, "LOST", 10), (swapped, "SWAPPED", 11)]
 )
-def test_what_was_done_to_a_copy_is_named_with_its_place(
+def test_copy_corruption_is_reported_with_its_position(
     history: History, kind: str, plant: Callable[[Records], Records], name: str, place: int
 ) -> None:
     records = getattr(history, kind)
@@ -79,7 +79,7 @@ def test_what_was_done_to_a_copy_is_named_with_its_place(
 
 
 @pytest.mark.parametrize("kind", ["input", "log"])
-def test_copies_that_lie_there_twice_do_no_harm_and_are_counted(history: History, kind: str) -> None:
+def test_duplicate_copies_are_harmless_and_counted(history: History, kind: str) -> None:
     records = getattr(history, kind)
     report = check_copy(kind, tail(kind, HOME), tail(kind, DR), records, repeated(copied(kind, records)))
     assert report.findings == []
@@ -106,7 +106,9 @@ def test_one_record_proves_that_a_copy_is_equal(history: History) -> None:
 
 
 @pytest.mark.parametrize(("plant", "name"), [(flipped, "FLIPPED"), (lost, "LOST"), (swapped, "SWAPPED")])
-def test_a_copy_that_ends_early_says_why(history: History, plant: Callable[[Records], Records], name: str) -> None:
+def test_corrupt_copy_reports_index_and_class_of_first_difference(
+    history: History, plant: Callable[[Records], Records], name: str
+) -> None:
     verdict = compare(history, plant(copied("log", history.log)))
     equal = verdict["index"]
     assert isinstance(equal, int)
@@ -114,7 +116,7 @@ def test_a_copy_that_ends_early_says_why(history: History, plant: Callable[[Reco
 
 
 @pytest.mark.parametrize("kind", ["input", "log"])
-def test_what_a_mirror_copied_is_read_as_if_a_copier_had(history: History, kind: str) -> None:
+def test_mirrored_records_verify_like_copier_output(history: History, kind: str) -> None:
     records = getattr(history, kind)
     foreign = replace(records[5], headers=[*records[5].headers, (COPY, b"6 0")])  # does not count where it lies
     source = [*records[:5], foreign, *records[5:]]
@@ -128,7 +130,7 @@ def test_what_a_mirror_copied_is_read_as_if_a_copier_had(history: History, kind:
     assert bool(report.findings) == (kind == "input"), "a block that is repeated does not count twice, an event does"
 
 
-def test_a_copier_names_a_record_that_somebody_else_wrote_into_the_copy(history: History) -> None:
+def test_copier_detects_foreign_record_in_the_target(history: History) -> None:
     copy = Copy("input partition 0 at other", tail("input", HOME), tail("input", DR))
     outs = [out for out in map(copy.read, history.input[:20]) if out is not None]
     for offset, out in enumerate(outs[:10]):
@@ -140,7 +142,7 @@ def test_a_copier_names_a_record_that_somebody_else_wrote_into_the_copy(history:
         copy.landed(landed(replace(outs[10], value=b"{}"), 11))
 
 
-def test_a_copier_that_is_slower_than_another_compares_what_that_one_wrote(history: History) -> None:
+def test_slower_copier_verifies_records_written_by_another(history: History) -> None:
     sound = copied("input", history.input)
     copy = Copy("input", tail("input", HOME), tail("input", DR))
     for record in sound[:5]:
@@ -159,7 +161,7 @@ def test_a_record_without_a_time_stops_the_copy(history: History) -> None:
         copy.read(replace(history.input[0], timestamp=0))
 
 
-def test_a_copy_keeps_headers_with_their_order_their_doubles_and_their_nulls(history: History) -> None:
+def test_copy_preserves_header_order_duplicates_and_nulls(history: History) -> None:
     headers = [("b", b"1"), (KIND, b"event"), ("a", None), ("b", b""), (COPY, b"7 7")]
     copy = Copy("input", tail("input", HOME), tail("input", DR))
     copy.read(history.input[0])

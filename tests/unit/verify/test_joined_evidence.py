@@ -63,7 +63,7 @@ def take(job, seen, one, version=3, counts=True):
 
 
 @pytest.mark.parametrize("spread", [2, 5, 50])
-def test_one_by_one_gives_the_same_as_all_at_once_also_after_packing(spread):
+def test_incremental_and_batch_evidence_match_also_after_packing(spread):
     random = Random(spread)
     for _ in range(6):
         job = Job(JOB, built_in("acme", 0))

@@ -27,7 +27,7 @@ def imported(path: Path) -> set[str]:
 
 
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.name)
-def test_it_shares_no_module_with_what_it_checks(path: Path) -> None:
+def test_refold_shares_no_module_with_the_fold(path: Path) -> None:
     """An error of a shared module would be an error of both."""
     for name in imported(path):
         own = name.startswith("finality.verify.refold")
@@ -36,7 +36,7 @@ def test_it_shares_no_module_with_what_it_checks(path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["cel.py", "vote_signatures.py"])
-def test_what_it_shares_imports_nothing_of_ours(name: str) -> None:
+def test_shared_library_wrappers_import_no_finality_module(name: str) -> None:
     """The bindings bring no other module along."""
     binding = Path(str(core.__file__)).parent / name
     assert not [name for name in imported(binding) if name.startswith("finality")]

@@ -9,7 +9,7 @@ from finality.core.quorum.check_saved_state import REASONS
 from finality.workers.reconciler.catch_up_progress import CatchUp, CatchUps, ReplicaStart
 
 
-def test_a_first_start_says_that_there_was_no_state_to_go_on_from() -> None:
+def test_first_start_reports_that_no_state_was_saved() -> None:
     arrived = CatchUps(0, {}, print)
     arrived.rows = [CatchUp(one, ReplicaStart(1, "NO_FLUSH", 0), 0, 1.0) for one in (0, 1)]
     assert arrived.line().endswith("from genesis because of NO_FLUSH (no state was saved yet): partitions 0, 1")

@@ -23,10 +23,10 @@ def copier_to_dr(*epochs):
     return Copier(PRIMARY, tails, CopierInterfaces(*[idle] * 6, lambda: None, SystemClock(), NoStepHook()))
 
 
-def test_it_finishes_the_partitions_that_its_target_does_not_lead_yet():
+def test_copier_continues_partitions_where_target_is_not_yet_active():
     assert copier_to_dr(2, 1).step() == 0
 
 
-def test_it_ends_instead_of_leaving_out_a_partition_that_its_target_is_handing_over():
+def test_copier_exits_if_target_is_handing_over_a_partition():
     with pytest.raises(Fenced, match="restart the copier"):
         copier_to_dr(2, 3).step()

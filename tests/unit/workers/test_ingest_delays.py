@@ -30,7 +30,7 @@ MINUTE = 60_000
     ],
     ids=["ingest was down", "earlier fold version", "no wait", "imported while ingest was down", "no ending"],
 )
-def test_only_a_prompt_ending_that_waited_is_marked(phase, ended, stored, is_enabled, is_marked):
+def test_only_timely_final_event_delayed_in_kafka_is_marked(phase, ended, stored, is_enabled, is_marked):
     event = {"job": "a/s/i/run/1", "at": str((NOW - ended * MINUTE) * 10**6), "phase": phase, "labels": {"team": "x"}}
     place = SourcePartition("ns.raw.canonical", "A" * 22, 0)
     source = Canonical(SourceSettings())

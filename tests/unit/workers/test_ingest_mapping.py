@@ -100,13 +100,13 @@ def _ingested(*records: tuple[bytes | None, Headers]) -> _Lists:
     return ports
 
 
-def test_a_mistake_in_one_source_rejects_the_record_and_stops_nobody() -> None:
+def test_source_exception_rejects_the_record_and_ingest_continues() -> None:
     sent = _ingested((b"broken", ()), (GOOD, ())).sent
     assert [(value, headers[KIND]) for value, headers in sent] == [(b"broken", b"rejected"), (GOOD_EVENT, b"event")]
     assert sent[0][1][CAUSE] == b"SOURCE_FAILED"
 
 
-def test_a_rejected_record_keeps_its_headers_under_names_of_their_own() -> None:
+def test_rejected_record_keeps_its_headers_under_a_prefix() -> None:
     """A foreign record must not be able to say `fn-copy` or `fn-kind` in the input."""
     [(value, headers)] = _ingested((None, [("ce_type", b"t"), ("fn-kind", b"tick"), ("fn-copy", b"9 9")])).sent
     assert value is None
@@ -117,7 +117,7 @@ def test_a_rejected_record_keeps_its_headers_under_names_of_their_own() -> None:
     assert headers["fn-raw-fn-copy"] == b"9 9"
 
 
-def test_a_rejected_record_says_which_field_is_wrong_what_stood_there_and_what_belongs_there() -> None:
+def test_rejected_record_reports_field_actual_and_expected_value() -> None:
     _, headers = _ingested((b'{"job":"t/s/i/k/1","phase":"SUCCES"}', ())).sent[0]
     said = {name: (headers.get("fn-fault-" + name) or b"").decode() for name in ("field", "found", "wanted", "detail")}
     assert said["field"] == "phase"
@@ -126,7 +126,7 @@ def test_a_rejected_record_says_which_field_is_wrong_what_stood_there_and_what_b
     assert said["detail"].startswith("phase is ")
 
 
-def test_a_rejected_record_that_is_too_large_goes_in_in_parts() -> None:
+def test_oversized_rejected_record_is_split_into_parts() -> None:
     sent = _ingested((b"x" * 25, ())).sent
     assert [(value, headers[PART]) for value, headers in sent] == [
         (b"x" * 10, b"1/3"),

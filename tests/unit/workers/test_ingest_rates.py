@@ -44,7 +44,7 @@ def test_a_flood_becomes_dead_letters_with_its_bytes_and_other_tenants_pass() ->
     written = ingested(rates, [*records, raw(60, 10)])
     assert letters(written) == [row.record.value for row in records[41::2]]
     assert len(written) == 61
-    assert [figure[1:] for figure in rates.figures()] == [(10, ("acme",))]
+    assert [figure[1:] for figure in rates.metrics()] == [(10, ("acme",))]
 
 
 def test_a_backlog_is_judged_by_when_it_arrived_in_any_order_of_partitions() -> None:

@@ -103,7 +103,7 @@ def test_a_lease_is_renewed_thrice_before_it_ends() -> None:
     assert [desk.at(at) for at in (10, 11, 11.7, 12, 13.4)] == ["acquire", "", "renew", "", "renew"]
 
 
-def test_who_stands_in_hands_over_once_the_preferred_one_votes_along() -> None:
+def test_substitute_leader_releases_lease_once_preferred_voter_votes() -> None:
     desk = Desk("p2")
     desk.at(10)
     assert desk.at(11) == "acquire"
@@ -112,7 +112,7 @@ def test_who_stands_in_hands_over_once_the_preferred_one_votes_along() -> None:
     assert "release" in [desk.at(100 + at) for at in range(60)]
 
 
-def test_a_stuck_reader_costs_the_lease_and_one_more_of_waiting() -> None:
+def test_stuck_reader_releases_lease_and_waits_one_lease_period() -> None:
     desk = Desk("p1")
     desk.at(10)
     desk.reader.well = False
@@ -134,7 +134,7 @@ def test_a_partition_that_waits_for_its_turn_in_a_backlog_keeps_its_lease() -> N
     assert not desk.feeds[0].is_alive(23 * SECOND)
 
 
-def test_a_fold_that_a_quorum_of_others_has_left_behind_costs_the_lease() -> None:
+def test_leader_lagging_behind_a_quorum_releases_the_lease() -> None:
     desk = Desk("p1")
     desk.at(10)
     desk.attest("p2", 50)
@@ -144,7 +144,7 @@ def test_a_fold_that_a_quorum_of_others_has_left_behind_costs_the_lease() -> Non
     assert desk.at(23.5) == "release"
 
 
-def test_who_is_outvoted_gives_way_at_once() -> None:
+def test_outvoted_leader_releases_the_lease_immediately() -> None:
     desk = Desk("p1")
     desk.at(10)
     desk.attest("p2", 3, b"other")
@@ -169,7 +169,7 @@ class Log:
         return len(self.blocks)
 
 
-def test_a_leader_of_three_waits_for_one_other_voice_and_not_for_its_own() -> None:
+def test_leader_of_three_publishes_after_one_other_matching_vote() -> None:
     desk = Desk("p1")
     log = Log()
     seat = Leadership(desk.replica, desk.feeds[1], Identity("p1", "boot", "", ""), log, NoStepHook())  # type: ignore[arg-type]
@@ -206,7 +206,7 @@ def test_only_a_sole_voter_publishes_without_an_exchange(voters) -> None:
     assert not seat.has_more
 
 
-def test_a_clock_counts_while_it_is_seen_to_move() -> None:
+def test_voter_clock_counts_only_while_it_advances() -> None:
     clocks = Clocks()
     clocks.look({"p1": VoterState("p1", "b", 100), "dead": VoterState("dead", "b", 2**62)}, 0)
     assert clocks.moving(0) == {}
@@ -238,7 +238,7 @@ def test_a_clock_that_was_set_back_counts_from_its_next_row() -> None:
         ("LOG", NAMES, {"p1": b"", "p2": b""}),
     ],
 )
-def test_a_stall_is_told_with_its_cause(cause: str, living: tuple[str, ...], votes: dict[str, bytes]) -> None:
+def test_stall_alert_includes_its_cause(cause: str, living: tuple[str, ...], votes: dict[str, bytes]) -> None:
     desk = Desk("p1")
     desk.at(10)
     for voter, chain in votes.items():
@@ -254,7 +254,7 @@ def test_a_stall_is_told_with_its_cause(cause: str, living: tuple[str, ...], vot
     assert alert.key == "primary/0/STALLED/p1"
 
 
-def test_a_ledger_that_is_away_is_told_as_such() -> None:
+def test_unreachable_redis_raises_an_alert_with_cause_redis() -> None:
     desk = Desk("p1")
     assert desk.alarms.look(None, {}, True, 0, 0) == []
     (alert,) = desk.alarms.look(None, {}, True, 0, 11 * SECOND)
@@ -262,7 +262,7 @@ def test_a_ledger_that_is_away_is_told_as_such() -> None:
 
 
 @pytest.mark.parametrize(("wall", "cause"), [(6, "FAST"), (-6, "SLOW"), (4, ""), (-4, "")])
-def test_a_clock_far_from_the_quorum_s_is_told(wall: int, cause: str) -> None:
+def test_clock_skew_from_the_quorum_raises_an_alert(wall: int, cause: str) -> None:
     found = Desk("p1").alarms.look(None, ALIVE, True, wall * SECOND, 0)
     assert [alert.cause for alert in found] == ([cause] if cause else [])
 

@@ -82,7 +82,7 @@ def half() -> tuple[LogStart, list[CertifiedEntry]]:
     return LogStart(view.tip, len(LOG) // 2), before
 
 
-def test_blocks_are_found_backwards_and_count_as_they_did() -> None:
+def test_backward_block_scan_gives_the_same_entries_as_a_full_read() -> None:
     start, before = half()
     index = start.tip.index
     chain = start.tip.chain
@@ -101,7 +101,7 @@ def test_blocks_are_found_backwards_and_count_as_they_did() -> None:
     assert entries(LOG, view) == [row for row in whole if row.number >= found[0].number]
 
 
-def test_an_empty_topic_begins_with_a_mark_and_the_others_go_on() -> None:
+def test_empty_topic_starts_with_a_marker_and_others_resume() -> None:
     start, before = half()
     targets = {topic: Target() for topic in PLAIN_TOPICS}
     targets["outcomes"] = Target(before[-1].number)
@@ -117,7 +117,7 @@ def test_an_empty_topic_begins_with_a_mark_and_the_others_go_on() -> None:
     assert int(dict(targets["outcomes"].records[0].headers)[INDEX] or b"") > before[-1].number
 
 
-def test_a_topic_that_somebody_else_began_meanwhile_is_not_gone_on_with() -> None:
+def test_projector_halts_if_another_started_writing_the_topic() -> None:
     start, before = half()
     targets = {topic: Target() for topic in PLAIN_TOPICS}
     targets["deltas"] = Target(before[-1].number // 2)

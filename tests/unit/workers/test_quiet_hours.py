@@ -122,7 +122,7 @@ def run(loop: Reconciler, clock: Clock, seconds: int) -> None:
         loop.step()
 
 
-def test_it_wakes_seldom_and_shows_its_clock(quiet):
+def test_idle_reconciler_wakes_rarely_and_keeps_publishing_its_clock(quiet):
     loop, clock, reader, ledger = quiet
     reader.waits = 0
     ledger.times.clear()
@@ -135,11 +135,11 @@ def test_it_wakes_seldom_and_shows_its_clock(quiet):
     assert max(later - at for at, later in pairwise(told)) <= 1.5 * SECOND
 
 
-def test_a_record_is_read_as_it_comes(quiet):
+def test_idle_reconciler_reads_a_new_record_immediately(quiet):
     loop, clock, reader, _ = quiet
     due = clock.now // 1_000_000 + 1_234
     reader.records = [Record(2, 1, None, b'{"at":"7"}', (), due)]
     run(loop, clock, 2)
     assert reader.read == [due * 1_000_000]
-    figures = {figure.name: figure.value for figure in loop.figures()}
-    assert sum(figures["finality_fold_seconds"].counts) == 1
+    values = {sample.name: sample.value for sample in loop.metrics()}
+    assert sum(values["finality_fold_seconds"].counts) == 1

@@ -40,7 +40,7 @@ class Store:
 
 
 @pytest.mark.parametrize("part", [0, 0.5, 1])
-def test_remembered_jobs_are_asked_for_as_they_are_written(part: float) -> None:
+def test_job_table_seeding_streams_jobs_before_reading_the_log(part: float) -> None:
     store = Store()
     view = LogView(GENESIS, 0, HOME)
     offset = int(len(LOG) * part)

@@ -22,7 +22,7 @@ def error_at(
     return None if at is None else at - START - now
 
 
-def test_a_jump_is_believed_after_a_sixtieth_of_its_size() -> None:
+def test_clock_jump_is_accepted_after_a_sixtieth_of_its_size() -> None:
     """This is what a machine sees when it wakes up from suspend."""
     clock = TickClock()
     assert error_at(clock, 0, 0) == 0
@@ -42,7 +42,7 @@ def test_the_wait_starts_again_when_the_clock_jumps_again() -> None:
 
 
 @pytest.mark.parametrize(("stop", "first"), [(31 * DAY, 0), (401 * DAY, None)])
-def test_a_stop_of_more_than_a_month_is_believed_after_five_minutes(stop: int, first: int | None) -> None:
+def test_downtime_over_a_month_is_accepted_after_five_minutes(stop: int, first: int | None) -> None:
     clock = TickClock()
     assert error_at(clock, 0, 0, 0, START - stop) == first
     assert error_at(clock, 5 * MINUTE, 0, 0, START - stop) == 0
@@ -77,7 +77,7 @@ def test_a_clock_that_changed_while_the_leader_was_paused_does_not_count_yet() -
     assert clocks.moving(DAY) == {}
 
 
-def test_the_redis_clock_is_read_once_a_second_and_rarely_if_it_was_never_told(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_redis_clock_is_read_once_a_second_and_rarely_until_it_responds(monkeypatch: pytest.MonkeyPatch) -> None:
     answers: list[Any] = [None, [[b"1800000000", b"250000"]], None, [[b"1800000002", b"0"]]]
     monkeypatch.setattr(server_clock.RedisService, "begin", lambda *_: True)
     monkeypatch.setattr(server_clock.RedisService, "finish", lambda _: answers.pop(0))

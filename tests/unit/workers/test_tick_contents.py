@@ -215,7 +215,7 @@ def test_a_run_waits_for_evidence_until_the_runs_that_a_stopped_leader_held_up_h
     assert site.part.last(key("report"))["outcome"] == "UNPROVEN"
 
 
-def test_a_reader_that_may_lack_the_latest_beats_does_not_take_them_for_missing():
+def test_possibly_unread_heartbeats_are_not_treated_as_a_gap():
     clock = SimpleNamespace(wall_ns=lambda: START)
     watch = IntakeWatch.reading(SimpleNamespace(read=lambda since: iter(beats), close=list), clock)
     watch._is_inline = True

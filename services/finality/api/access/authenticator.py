@@ -11,9 +11,9 @@ from finality.api.access.code_flow import People
 from finality.api.access.origins import is_direct, is_foreign
 from finality.api.access.token_refresher import TokenRefresher
 from finality.api.access.tokens import SESSIONS, Session, make, parts_of
-from finality.api.access.valid_tokens import Guest, visitor_of
+from finality.api.access.valid_tokens import Guest, principal_of_token
 from finality.api.backend.notes import NoteStore
-from finality.api.caller_identity import EVERYBODY, Visitor
+from finality.api.caller_identity import EVERYBODY, Principal
 from finality.core.interfaces import Clock
 
 __all__ = ["COOKIE", "Gate", "SignedIn"]
@@ -32,7 +32,7 @@ class Believed(People, Protocol):
 class SignedIn(NamedTuple):
     """A new session. `text` is the cookie value, `ends` the expiry in ns UTC, and `lasts_s` the remaining time."""
 
-    visitor: Visitor
+    principal: Principal
     text: str
     ends: int
     lasts_s: int
@@ -89,7 +89,7 @@ class Gate:
             return f"no valid token exists; {add}"
         return ""
 
-    def visitor(self, headers: Mapping[str, str], cookies: Mapping[str, str]) -> Visitor | None:
+    def principal(self, headers: Mapping[str, str], cookies: Mapping[str, str]) -> Principal | None:
         """Return the caller of a request; see `Access`.
 
         A cookie is accepted only in same-origin requests, so that other sites cannot use it. No further CSRF protection
@@ -108,7 +108,7 @@ class Gate:
             self._keeper.used(session.token)
         return found or self._anybody(headers)
 
-    def sender(self, headers: Mapping[str, str]) -> Visitor | None:
+    def sender(self, headers: Mapping[str, str]) -> Principal | None:
         """Authenticate a caller that sends events, and return it with its tenants.
 
         Operators and producers may send events. A producer may do nothing else, so the role in its result has no
@@ -126,9 +126,9 @@ class Gate:
         if found is not None and found[1].role == "producer":
             self._keeper.used(found[0])
             tenants = found[1].tenants
-            return Visitor(found[1].name, "reader", None if tenants is None else frozenset(tenants))
-        visitor = self._by_text(text.strip())
-        return visitor if visitor is not None and visitor.may("operator") else None
+            return Principal(found[1].name, "reader", None if tenants is None else frozenset(tenants))
+        principal = self._by_text(text.strip())
+        return principal if principal is not None and principal.may("operator") else None
 
     def accepted_anonymously(self, series: Iterable[tuple[str, str]]) -> None:
         """See `TokenRefresher.accepted_anonymously`."""
@@ -177,34 +177,34 @@ class Gate:
         ends = now + _LONGEST_NS
         found = self._keeper.register.token(text, now)
         if found is not None:
-            visitor = visitor_of(found[1])
+            principal = principal_of_token(found[1])
             ends = min(ends, int(found[1].ends) or ends)
             session = Session(made.hash, found[0], str(ends))
         else:
             guest = self.issuer.guest(text) if self.issuer is not None else None
             if guest is None:
                 return None
-            visitor = guest.visitor
-            tenants = None if visitor.tenants is None else tuple(sorted(visitor.tenants))
+            principal = guest.principal
+            tenants = None if principal.tenants is None else tuple(sorted(principal.tenants))
             ends = now + lasts_ns if lasts_ns else min(ends, guest.ends)
-            session = Session(made.hash, "", str(ends), visitor.name, visitor.role, tenants)
-        if visitor is None:
+            session = Session(made.hash, "", str(ends), principal.name, principal.role, tenants)
+        if principal is None:
             return None
-        SESSIONS.put(self.notes.records, made.id, session, now, via=self.say)
-        return SignedIn(visitor, made.text, ends, max(1, (ends - now) // 10**9))
+        SESSIONS.put(self.notes.records, made.id, session, now, via=self.put_note)
+        return SignedIn(principal, made.text, ends, max(1, (ends - now) // 10**9))
 
     def sign_out(self, text: str) -> None:
         """End the session with this cookie value, if there is one. Raises `DependencyError`."""
         if self._keeper.register.session(text, self._clock.wall_ns()) is not None:
             ident, _ = parts_of(text) or ("", "")
-            SESSIONS.delete(self.notes.records, ident, self._clock.wall_ns(), via=self.say)
+            SESSIONS.delete(self.notes.records, ident, self._clock.wall_ns(), via=self.put_note)
 
-    def say(self, kind: str, ident: str, says: dict[str, Any] | None, ends: int = 0) -> None:
+    def put_note(self, kind: str, ident: str, says: dict[str, Any] | None, ends: int = 0) -> None:
         """Write a record to the notes topic for a caller, and wait until Kafka has stored it.
 
         Raises `DependencyError`.
         """
-        self._keeper.say(kind, ident, says, ends)
+        self._keeper.put_note(kind, ident, says, ends)
 
     def close(self) -> None:
         """Stop the background threads and close the connections."""
@@ -214,17 +214,17 @@ class Gate:
         """The session with the ID in a cookie. This does not check its secret."""
         return self._keeper.register.sessions.get((parts_of(text) or ("", ""))[0])
 
-    def _by_text(self, text: str) -> Visitor | None:
+    def _by_text(self, text: str) -> Principal | None:
         if parts_of(text) is None:
             guest = self.issuer.guest(text) if self.issuer is not None else None
-            return guest.visitor if guest is not None else None
+            return guest.principal if guest is not None else None
         found = self._keeper.register.token(text, self._clock.wall_ns())
         if found is None:
             return None
         self._keeper.used(found[0])
-        return visitor_of(found[1])
+        return principal_of_token(found[1])
 
-    def _anybody(self, headers: Mapping[str, str]) -> Visitor | None:
+    def _anybody(self, headers: Mapping[str, str]) -> Principal | None:
         is_open = self._is_local and not self._keeper.unread_sites and not self.knows_anybody
         return EVERYBODY if is_open and is_direct(headers) else None
 

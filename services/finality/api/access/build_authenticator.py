@@ -22,7 +22,7 @@ __all__ = ["access_of"]
 _STEP_S = 0.4
 _RENEW_S = 1.0
 _ASK_S = 5.0
-_CALM_S = 60.0
+_QUIET_PERIOD_S = 60.0
 
 
 def access_of(context: Context, site: str, *, is_local: bool = False, notes: Followed | None = None) -> Gate:
@@ -49,7 +49,7 @@ def access_of(context: Context, site: str, *, is_local: bool = False, notes: Fol
     def renew() -> None:
         issuer.renew()
         if issuer.trouble:
-            SERVICE_LOG.begins("issuer_away", issuer.trouble, calm_s=_CALM_S)
+            SERVICE_LOG.begins("issuer_away", issuer.trouble, quiet_period_s=_QUIET_PERIOD_S)
 
     renew()
     keeper.ends_with(repeat(renew, _RENEW_S, "issuer"))

@@ -41,7 +41,8 @@ def issuer_routes(gate: Gate, people: People | None, callback_url: str = "", ses
 
     If the configured `callback_url` uses HTTPS, all cookies are `Secure`. `session` is the lifetime of a session.
     """
-    secure, lasts_ns = callback_url.startswith("https:"), parse_written_duration(session)
+    secure = callback_url.startswith("https:")
+    lasts_ns = parse_written_duration(session)
     home = urlsplit(callback_url).path.removesuffix(CALLBACK_PATH) + "/"
 
     @get("/ways", summary="List sign-in methods", sync_to_thread=False, responses=may_answer(), security=ANYBODY)

@@ -19,14 +19,14 @@ import msgspec
 
 from finality.api.access.code_flow import Attempt, Endpoints, exchanged, issuer_route, log_refusal, way_there
 from finality.api.access.valid_tokens import Guest
-from finality.api.caller_identity import Role, Visitor
+from finality.api.caller_identity import Principal, Role
 from finality.core.errors import DependencyError, Retry
 from finality.outbound.http_messages import Request, RequestFailed
 from finality.outbound.proxy_and_tls import Route
 from finality.outbound.request import send
 from finality.settings import IssuerOptions, is_protected
 
-__all__ = ["Issuer", "visitor_in"]
+__all__ = ["Issuer", "principal_of_claims"]
 
 _TIMEOUT_S = 5.0
 _LARGEST = 1_000_000  # The maximum size of a response, in bytes.
@@ -77,8 +77,8 @@ class Issuer:
             return None
         except jwt.PyJWTError:
             return None
-        visitor = visitor_in(claims, self._options)
-        return None if visitor is None else Guest(visitor, int(claims["exp"]) * 10**9)
+        principal = principal_of_claims(claims, self._options)
+        return None if principal is None else Guest(principal, int(claims["exp"]) * 10**9)
 
     @property
     def place(self) -> str:
@@ -101,7 +101,7 @@ class Issuer:
         if claims is not None and claims.get("nonce") != attempt.nonce:
             log_refusal("the ID token belongs to another sign-in attempt")
             return ""
-        if claims is not None and visitor_in(claims, options) is None:
+        if claims is not None and principal_of_claims(claims, options) is None:
             log_refusal(
                 f"user {claims['sub']} has no role: {options.role_claim} is {claim_at(claims, options.role_claim)!r}, "
                 f"{options.groups_claim} is {claim_at(claims, options.groups_claim)!r}, and the token has the claims "
@@ -188,7 +188,7 @@ def claim_at(claims: Mapping[str, Any], path: str) -> Any:
     return None
 
 
-def visitor_in(claims: Mapping[str, Any], options: IssuerOptions) -> Visitor | None:
+def principal_of_claims(claims: Mapping[str, Any], options: IssuerOptions) -> Principal | None:
     """The caller, or None if neither the role claim nor a group gives a role.
 
     A caller has one role for all its tenants. It gets the highest one, and only the tenants that come with that role,
@@ -204,7 +204,7 @@ def visitor_in(claims: Mapping[str, Any], options: IssuerOptions) -> Visitor | N
     seen = frozenset(tenant for granted, tenants in grants if granted == role for tenant in tenants)
     name = claim_at(claims, options.name_claim)
     name = name if isinstance(name, str) and name else str(claims["sub"])
-    return Visitor(name[:_MAX_NAME], cast(Role, role), None if "*" in seen else seen)
+    return Principal(name[:_MAX_NAME], cast(Role, role), None if "*" in seen else seen)
 
 
 def _words(claim: Any) -> frozenset[str]:

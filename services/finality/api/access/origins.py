@@ -22,7 +22,8 @@ _PROXY_PREFIXES = ("x-forwarded-", "x-original-", "x-envoy-")
 
 def is_foreign(headers: Mapping[str, str]) -> bool:
     """Whether another site's page made a browser send this request. Header names are in lower case."""
-    relation, origin = headers.get("sec-fetch-site", ""), headers.get("origin", "")
+    relation = headers.get("sec-fetch-site", "")
+    origin = headers.get("origin", "")
     if relation in ("same-origin", "none"):
         return False
     if relation:

@@ -76,7 +76,8 @@ def owner_of(client_port: int, server_port: int) -> int | None:
 
     Unlike `look_up`, this also works in sandboxes and with translated addresses.
     """
-    client, server = f":{client_port:04X}", f":{server_port:04X}"
+    client = f":{client_port:04X}"
+    server = f":{server_port:04X}"
     for table in _TABLES:
         try:
             lines = table.read_text("ascii").splitlines()
@@ -113,7 +114,8 @@ class MarkProxied:
         if scope["http_version"] == "1.0":
             return True
         headers = {name.decode("latin-1"): value.decode("latin-1") for name, value in scope["headers"]}
-        client, server = scope.get("client"), scope.get("server")
+        client = scope.get("client")
+        server = scope.get("server")
         if not is_direct(headers) or not client or not server:
             return True
         tokens = [value.partition(b" ")[2] for name, value in scope["headers"] if name == b"authorization"]

@@ -13,7 +13,7 @@ from litestar.params import JSONBody
 
 from finality.api.access.authenticator import COOKIE, Gate
 from finality.api.access.origins import is_direct, is_foreign
-from finality.api.caller_identity import Role, Visitor
+from finality.api.caller_identity import Principal, Role
 from finality.api.http.error_responses import may_answer
 from finality.api.http.options_method import with_options
 from finality.api.http.security_schemes import ANYBODY
@@ -55,15 +55,15 @@ def session_routes(gate: Gate) -> Router:
                 "this token cannot be used to sign in: it is invalid, has expired, or is a producer token",
                 headers=_BEARER,
             )
-        return Response(_me(found.visitor), status_code=201, cookies=cookies_of(request, found.text, found.lasts_s))
+        return Response(_me(found.principal), status_code=201, cookies=cookies_of(request, found.text, found.lasts_s))
 
     @get("/", summary="Get the current user", sync_to_thread=False, responses=may_answer())
     def who(request: Request[Any, Any, Any]) -> Me:
         """Returns the caller's name, role and tenants."""
-        visitor = gate.visitor(request.headers, request.cookies)
-        if visitor is None:
+        principal = gate.principal(request.headers, request.cookies)
+        if principal is None:
             raise NotAuthorizedException("authentication is required; sign in, or send a token", headers=_BEARER)
-        return _me(visitor)
+        return _me(principal)
 
     @delete("/", summary="Sign out", sync_to_thread=True, status_code=204, responses=_SIGNED_OUT, security=ANYBODY)
     def sign_out(request: Request[Any, Any, Any]) -> Response[None]:
@@ -76,8 +76,8 @@ def session_routes(gate: Gate) -> Router:
     return Router("/api/v1/session", route_handlers=with_options(sign_in, who, sign_out), tags=["access"])
 
 
-def _me(visitor: Visitor) -> Me:
-    return Me(visitor.name, visitor.role, None if visitor.tenants is None else sorted(visitor.tenants))
+def _me(principal: Principal) -> Me:
+    return Me(principal.name, principal.role, None if principal.tenants is None else sorted(principal.tenants))
 
 
 def is_local(request: Request[Any, Any, Any]) -> bool:

@@ -25,7 +25,7 @@ __all__ = ["Followed", "TokenRefresher", "repeat"]
 
 _TIMEOUT_S = 5.0
 _HOUR_NS = 3_600 * 10**9
-_CALM_S = 30.0
+_QUIET_PERIOD_S = 30.0
 
 
 def repeat(work: Callable[[], None], every_s: float, name: str) -> threading.Event:
@@ -37,7 +37,9 @@ def repeat(work: Callable[[], None], every_s: float, name: str) -> threading.Eve
             try:
                 work()
             except Exception as error:
-                SERVICE_LOG.begins("access_not_renewed", f"{name}: {type(error).__name__}: {error}", name, _CALM_S)
+                SERVICE_LOG.begins(
+                    "access_not_renewed", f"{name}: {type(error).__name__}: {error}", name, _QUIET_PERIOD_S
+                )
 
     threading.Thread(target=run, name=name, daemon=True).start()
     return end
@@ -59,7 +61,7 @@ class TokenRefresher:
         self._anonymous: set[tuple[str, str]] = set()
         self._has_rejected = False
         self.register = Register({}, {}, {})
-        self.notes = NoteStore(self.say)
+        self.notes = NoteStore(self.put_note)
         self.is_locked = False
         self.unread_sites: frozenset[str] = frozenset()
         self._take()
@@ -82,7 +84,9 @@ class TokenRefresher:
             self._take()
             trouble = self._followed.trouble
         if trouble:
-            SERVICE_LOG.begins("notes_not_written", f"cannot write to the notes topic: {trouble}", calm_s=_CALM_S)
+            SERVICE_LOG.begins(
+                "notes_not_written", f"cannot write to the notes topic: {trouble}", quiet_period_s=_QUIET_PERIOD_S
+            )
         SERVICE_LOG.look()
 
     @property
@@ -117,13 +121,13 @@ class TokenRefresher:
         """Record that a report was rejected because of its credentials. This never blocks."""
         self._has_rejected = True
 
-    def say(self, kind: str, ident: str, says: dict[str, Any] | None, ends: int = 0) -> None:
+    def put_note(self, kind: str, ident: str, says: dict[str, Any] | None, ends: int = 0) -> None:
         """Write a record to the notes topic, and wait until Kafka has stored it. Raises `DependencyError`.
 
         Pass this method as the `via` argument of a `Collection`.
         """
         with self._lock:
-            self._followed.notes.say(note_key(kind, ident), says, self._clock.wall_ns(), ends)
+            self._followed.notes.put_note(note_key(kind, ident), says, self._clock.wall_ns(), ends)
             try:
                 self._followed.settle(_TIMEOUT_S)
             finally:

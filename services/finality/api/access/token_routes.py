@@ -15,7 +15,7 @@ from litestar.params import JSONBody, Parameter
 from finality.api.access.authenticator import Gate
 from finality.api.access.token_admin import ExceedsOwnAccess, TokenAdmin, UnknownToken
 from finality.api.documents.settings import CreatedToken, TokenList, TokenRequest
-from finality.api.http.auth_guard import acting_for, doorkeeper, must_be, visitor_of
+from finality.api.http.auth_guard import acting_for, authenticated_principal, doorkeeper, must_be
 from finality.api.http.error_responses import may_answer
 from finality.api.http.options_method import with_options
 from finality.core.contracts.parse_durations import parse_written_duration
@@ -33,14 +33,14 @@ def token_routes(gate: Gate, issuer_lifetime: str = "") -> Router:
 
     @contextmanager
     def admin_of(request: _Request) -> Iterator[TokenAdmin]:
-        visitor = visitor_of(request)
-        must_be(visitor, "admin")
-        with one_at_a_time, acting_for(visitor):
+        principal = authenticated_principal(request)
+        must_be(principal, "admin")
+        with one_at_a_time, acting_for(principal):
             now = gate.now()
             if (ends := gate.latest_expiry(request.headers, request.cookies, issuer_ns)) is None:
                 raise NotAuthorizedException("your access has ended; sign in again")
             try:
-                yield TokenAdmin(gate.notes.records, now, visitor.tenants, ends, gate.say)
+                yield TokenAdmin(gate.notes.records, now, principal.tenants, ends, gate.put_note)
             except ExceedsOwnAccess as error:
                 raise PermissionDeniedException(str(error)) from None
             except UnknownToken as error:

@@ -37,7 +37,10 @@ __all__ = [
 
 Grade = Literal["reader", "operator", "admin", "producer"]
 GRADES: tuple[Grade, ...] = ("reader", "operator", "admin", "producer")
-TOKEN, SESSION, USE = "token", "session", "token-use"  # kinds of notes
+# kinds of notes
+TOKEN = "token"
+SESSION = "session"
+USE = "token-use"
 _TEXT = re.compile(r"finality_([0-9a-f]{12})_([0-9a-f]{64})", re.ASCII)
 
 
@@ -123,7 +126,8 @@ class Made(NamedTuple):
 
 def make() -> Made:
     """Generate a random token or session cookie."""
-    ident, secret = secrets.token_hex(6), secrets.token_hex(32)
+    ident = secrets.token_hex(6)
+    secret = secrets.token_hex(32)
     return Made(ident, f"finality_{ident}_{secret}", _hash(secret))
 
 

@@ -6,16 +6,16 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from finality.api.access.tokens import SESSIONS, TOKENS, USES, Session, Token, Use, parts_of
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.core.notes import Notes
 
-__all__ = ["Guest", "Register", "visitor_of"]
+__all__ = ["Guest", "Register", "principal_of_token"]
 
 
 class Guest(NamedTuple):
     """A caller with a token from the issuer. `ends` is the token's expiry in ns UTC."""
 
-    visitor: Visitor
+    principal: Principal
     ends: int
 
 
@@ -56,23 +56,25 @@ class Register(NamedTuple):
         token = self.tokens.get(ident)
         return (ident, token) if token is not None and token.is_of(secret) and _lasts(token.ends, now) else None
 
-    def session(self, text: str, now: int) -> Visitor | None:
+    def session(self, text: str, now: int) -> Principal | None:
         """Return the caller of the session with this cookie value, or None if it is not valid."""
         ident, secret = parts_of(text) or ("", "")
         session = self.sessions.get(ident)
         if session is None or not session.is_of(secret) or not _lasts(session.ends, now):
             return None
         if not session.token:
-            return Visitor(session.name, session.role, None if session.tenants is None else frozenset(session.tenants))
+            return Principal(
+                session.name, session.role, None if session.tenants is None else frozenset(session.tenants)
+            )
         token = self.tokens.get(session.token)
-        return visitor_of(token) if token is not None and _lasts(token.ends, now) else None
+        return principal_of_token(token) if token is not None and _lasts(token.ends, now) else None
 
 
-def visitor_of(token: Token) -> Visitor | None:
+def principal_of_token(token: Token) -> Principal | None:
     """Return the caller that a token identifies, or None for a producer token, which may not read anything."""
     if token.role == "producer":
         return None
-    return Visitor(token.name, token.role, None if token.tenants is None else frozenset(token.tenants))
+    return Principal(token.name, token.role, None if token.tenants is None else frozenset(token.tenants))
 
 
 def _lasts(ends: str, now: int) -> bool:

@@ -7,7 +7,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.documents import Rehearsal, RehearsalAsked, RehearsedJob
 from finality.api.http.limits import REHEARSED
 from finality.core.contracts.contract import Contract, Fault
@@ -44,7 +44,7 @@ def sound_contract(contract: Contract | None, faults: Sequence[Fault]) -> Contra
 def on_history(
     asked: RehearsalAsked,
     tenant_of: TenantOf,
-    visitor: Visitor,
+    principal: Principal,
     jobs: IndexReader,
     applied: list[Contract],
     ticks: bool,
@@ -55,8 +55,8 @@ def on_history(
     """
     contracts = _contracts_of(asked, tenant_of)
     for contract in contracts:
-        if not visitor.sees(contract.tenant):
-            raise Forbidden(f"{visitor.name} does not have permission to read the runs of tenant {contract.tenant}")
+        if not principal.sees(contract.tenant):
+            raise Forbidden(f"{principal.name} does not have permission to read the runs of tenant {contract.tenant}")
         if errors := [fault for fault in faults_alone(contract) if not fault.warning]:
             raise UsageError(f"{contract.name}: {errors[0].render()}")
     period = period_of(asked.history, ticks)

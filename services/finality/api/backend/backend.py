@@ -13,7 +13,7 @@ from finality.api.backend.notes import DirectNoteStore, NoteStore
 from finality.api.backend.runs import RunStore
 from finality.api.backend.status import StatusStore
 from finality.clock import NS_PER_MS
-from finality.features.causes.report import MOST_RUNS
+from finality.features.causes.report import MAX_RUNS
 from finality.features.placement.decision_documents import Placement
 from finality.features.placement.past_decisions import placements_of
 from finality.settings import Context
@@ -37,7 +37,7 @@ class AnalysisLimits(NamedTuple):
 class Backend:
     """Gives operations access to a site's stores, its settings and a clock. An empty `site` means the active site."""
 
-    analysis_limits = AnalysisLimits(MOST_RUNS, 3_600.0, 500_000, 3_600.0)
+    analysis_limits = AnalysisLimits(MAX_RUNS, 3_600.0, 500_000, 3_600.0)
 
     def __init__(self, settings: Callable[[], Context], site: str = "") -> None:
         self._settings = settings

@@ -14,7 +14,7 @@ from finality.core.contracts.contract_set import ContractSet
 from finality.core.errors import DependencyError
 from finality.features.contracts.apply import Applied, applied_contracts, applied_set
 from finality.features.rollouts.rollout_state import Ledger, Standing
-from finality.runtime.cached_results import PATIENCE_S, KeptAnswer
+from finality.runtime.cached_results import TIMEOUT_S, KeptAnswer
 from finality.site.contract_commands import ContractHistory, contract_history
 from finality.site.open_site import OpenSite
 
@@ -33,11 +33,11 @@ class ContractStore:
         self._open_site = open_site
         self._last_set: tuple[list[Applied], ContractSet] = ([], ContractSet({}))
 
-    def applied(self, freshness: Freshness = Freshness.RECENT, patience_s: float = PATIENCE_S) -> list[Applied]:
+    def applied(self, freshness: Freshness = Freshness.RECENT, timeout_s: float = TIMEOUT_S) -> list[Applied]:
         """Return the latest version of every contract, ordered by tenant and name."""
         return list(applied_contracts(self._open_site()).values())
 
-    def as_set(self, freshness: Freshness = Freshness.RECENT, patience_s: float = PATIENCE_S) -> ContractSet:
+    def as_set(self, freshness: Freshness = Freshness.RECENT, timeout_s: float = TIMEOUT_S) -> ContractSet:
         """Return the applied contracts as a `ContractSet`, for lookups."""
         return applied_set(self._open_site())
 
@@ -72,17 +72,17 @@ class FollowedContractStore(ContractStore):
         self._applied = KeptAnswer("contracts", super().applied, pool, _CONTRACTS_FRESH_S)
         self._rollouts = KeptAnswer("rollouts", self._read_rollouts, pool, _ROLLOUTS_FRESH_S)
 
-    def applied(self, freshness: Freshness = Freshness.RECENT, patience_s: float = PATIENCE_S) -> list[Applied]:
+    def applied(self, freshness: Freshness = Freshness.RECENT, timeout_s: float = TIMEOUT_S) -> list[Applied]:
         """See `ContractStore`."""
-        return self._read(self._applied, freshness, patience_s)
+        return self._read(self._applied, freshness, timeout_s)
 
-    def as_set(self, freshness: Freshness = Freshness.RECENT, patience_s: float = PATIENCE_S) -> ContractSet:
+    def as_set(self, freshness: Freshness = Freshness.RECENT, timeout_s: float = TIMEOUT_S) -> ContractSet:
         """See `ContractStore`."""
-        return self._shared_set(self.applied(freshness, patience_s))
+        return self._shared_set(self.applied(freshness, timeout_s))
 
     def rollouts(self, freshness: Freshness = Freshness.RECENT) -> Standing:
         """See `ContractStore`."""
-        return self._read(self._rollouts, freshness, PATIENCE_S)
+        return self._read(self._rollouts, freshness, TIMEOUT_S)
 
     def history(self) -> ContractHistory:
         """See `ContractStore`."""
@@ -100,14 +100,14 @@ class FollowedContractStore(ContractStore):
             self._applied.renew_if_older(_BACKGROUND_S)
             self._rollouts.renew_if_older(_BACKGROUND_S)
 
-    def _read(self, kept: KeptAnswer[_T], freshness: Freshness, patience_s: float) -> _T:
+    def _read(self, kept: KeptAnswer[_T], freshness: Freshness, timeout_s: float) -> _T:
         if freshness is Freshness.CURRENT:
             self._contact.require()
             return kept.renew()
         if freshness is Freshness.LATEST and self._contact.is_reachable():
             with suppress(DependencyError):
                 return kept.renew()
-        answer = kept.read(0.0 if self._contact.outage_s() else patience_s)
+        answer = kept.read(0.0 if self._contact.outage_s() else timeout_s)
         if answer.is_stale or self._contact.outage_s():
             report_stale(answer.age_s)
         return answer.value

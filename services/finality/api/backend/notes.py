@@ -253,7 +253,7 @@ class DirectNoteStore(NoteStore):
             self._shared.write()
 
     def _queue(self, kind: str, ident: str, fields: dict[str, Any] | None, ends_ns: int) -> None:
-        self.records.say(note_key(kind, ident), fields, time.time_ns(), ends_ns)
+        self.records.put_note(note_key(kind, ident), fields, time.time_ns(), ends_ns)
         self._has_changes = True
 
     @cached_property

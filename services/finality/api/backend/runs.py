@@ -12,7 +12,7 @@ import msgspec
 from finality.api.backend.freshness import Freshness
 from finality.api.backend.kafka_reachability import KafkaContact
 from finality.api.backend.notes import NoteStore
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.clock import NS_PER_S
 from finality.core.errors import DependencyError, Retry
 from finality.core.job_key import partition_of
@@ -25,7 +25,8 @@ from finality.index.read_index import IndexReader
 from finality.index.redaction import hide_fields, hide_history
 from finality.index.reuse_service_index import await_index, indexed_tips
 from finality.index.rows import Row
-from finality.index.runs import RUN_ENTRY_KINDS, Run, merge_entries
+from finality.index.run_merging import merge_entries
+from finality.index.runs import RUN_ENTRY_KINDS, StoredRun
 from finality.index.timeline.adapter.version_4.inherited_results import is_reopened
 from finality.site.jobs import Coverage, history_of, latest_entries, saved_job
 from finality.site.open_site import OpenSite
@@ -47,7 +48,7 @@ class JobHistory(NamedTuple):
 class FoundRun(NamedTuple):
     """A run and where it was found. The free text of a redacted job is hidden."""
 
-    run: Run
+    run: StoredRun
     partition: int
     latest: CertifiedEntry | None  # This is None if only the saved state still has the job.
     history: JobHistory | None = None  # A run from the log has this.
@@ -117,17 +118,17 @@ class RunStore:
         if saved is None:
             return None
         saved = hide_fields(saved) if key in self._notes.redacted() else saved
-        return FoundRun(msgspec.convert({**saved, "kind": "remembered"}, Run), history.partition, None, history)
+        return FoundRun(msgspec.convert({**saved, "kind": "remembered"}, StoredRun), history.partition, None, history)
 
-    def select(self, query: RunQuery, visitor: Visitor) -> RunListing:
+    def select(self, query: RunQuery, principal: Principal) -> RunListing:
         """Return the caller's matching jobs.
 
         Without a current index, reading the job table costs less than building one.
         """
         index = self._current_index(_INDEX_WAIT_S)
-        return self._from_job_table(query, visitor) if index is None else self._from_index(index, query, visitor)
+        return self._from_job_table(query, principal) if index is None else self._from_index(index, query, principal)
 
-    def clock_hint(self, run: Run) -> str:
+    def clock_hint(self, run: StoredRun) -> str:
         """Return a sentence if a run has probably expired because of its sender's clock. No index is built for it."""
         return clock_hint(run, lambda: self._current_index(_INDEX_WAIT_S))
 
@@ -144,22 +145,22 @@ class RunStore:
         first = partition_of(key.encode(), partitions) if likeliest is None else likeliest
         return sorted(range(partitions), key=lambda number: number != first)
 
-    def _from_index(self, index: IndexReader, query: RunQuery, visitor: Visitor) -> RunListing:
-        hidden = self._notes.deleted_series(index, visitor.tenants)
+    def _from_index(self, index: IndexReader, query: RunQuery, principal: Principal) -> RunListing:
+        hidden = self._notes.deleted_series(index, principal.tenants)
         with index.snapshot(_LISTING_S) as base:
             found = first_jobs(
-                base, query.wanted, visitor.tenants, query.limit, query.ended_only, query.is_newest_first, hidden
+                base, query.wanted, principal.tenants, query.limit, query.ended_only, query.is_newest_first, hidden
             )
-            origins = Counter() if found.total else count_by_origin(base, visitor.tenants)
+            origins = Counter() if found.total else count_by_origin(base, principal.tenants)
             tips = indexed_tips(self._open_site(), base)
         coverage = [Coverage(partition, tip.index, tip.index) for partition, tip in enumerate(tips)]
         return RunListing(found.jobs, found.total, tips, coverage, origins)
 
-    def _from_job_table(self, query: RunQuery, visitor: Visitor) -> RunListing:
-        latest = latest_entries(self._open_site(), visitor.sees_job)
-        latest = latest._replace(trouble=visitor.shown_trouble(latest.trouble))
+    def _from_job_table(self, query: RunQuery, principal: Principal) -> RunListing:
+        latest = latest_entries(self._open_site(), principal.sees_job)
+        latest = latest._replace(trouble=principal.shown_trouble(latest.trouble))
         jobs = [job for job in find_jobs(latest.jobs, query.wanted) if job.word.outcome or not query.ended_only]
-        jobs = without_series(jobs, self._notes.deleted_series(None, visitor.tenants))
+        jobs = without_series(jobs, self._notes.deleted_series(None, principal.tenants))
         if query.is_newest_first:
             jobs.sort(key=newest_first)
         origins = Counter("/".join(key.split("/", 2)[:2]) for key in ([] if jobs else latest.jobs))
@@ -201,14 +202,14 @@ class FollowedRunStore(RunStore):
         row = (self._index if freshness is Freshness.RECENT else self.complete_index()).job(key)
         return None if row is None else FoundRun(row.run, row.partition, _entry_of(row), row=row)
 
-    def select(self, query: RunQuery, visitor: Visitor) -> RunListing:
+    def select(self, query: RunQuery, principal: Principal) -> RunListing:
         """See `RunStore`."""
         with self._unless_unreachable(Freshness.LATEST) as is_reachable:
             if is_reachable:
-                return super().select(query, visitor)
-        return self._from_index(self.complete_index(), query, visitor)
+                return super().select(query, principal)
+        return self._from_index(self.complete_index(), query, principal)
 
-    def clock_hint(self, run: Run) -> str:
+    def clock_hint(self, run: StoredRun) -> str:
         """See `RunStore`."""
         return clock_hint(run, lambda: self._index)
 

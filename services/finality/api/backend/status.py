@@ -17,7 +17,7 @@ from finality.features.topics.source_versions import Catalog
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.connection_check import greet
 from finality.kafka.replay_dead_letters import Sent, reoffer, source_topics
-from finality.runtime.cached_results import PATIENCE_S, KeptAnswer
+from finality.runtime.cached_results import TIMEOUT_S, KeptAnswer
 from finality.settings import Context
 from finality.site.dead_letters import letters_of
 from finality.site.fork import takeovers_of
@@ -53,7 +53,7 @@ class StatusStore:
         self._notes = notes
 
     def sites(
-        self, name: str = "", freshness: Freshness = Freshness.RECENT, patience_s: float = PATIENCE_S
+        self, name: str = "", freshness: Freshness = Freshness.RECENT, timeout_s: float = TIMEOUT_S
     ) -> list[dict[str, Any]]:
         """Return the status of one site or of all. The document of a site says which of its servers are unreachable."""
         settings = self._settings()
@@ -115,7 +115,7 @@ class FollowedStatusStore(StatusStore):
         self._letters = KeptAnswer("dead letters", self._read_letters, pool, _LETTERS_FRESH_S)
 
     def sites(
-        self, name: str = "", freshness: Freshness = Freshness.RECENT, patience_s: float = PATIENCE_S
+        self, name: str = "", freshness: Freshness = Freshness.RECENT, timeout_s: float = TIMEOUT_S
     ) -> list[dict[str, Any]]:
         """Return the status of one site or of all. With `Freshness.RECENT`, it is cached and includes `copy_behind`.
 
@@ -123,7 +123,7 @@ class FollowedStatusStore(StatusStore):
         """
         if name or freshness is not Freshness.RECENT:
             return super().sites(name)
-        return self._sites(patience_s)
+        return self._sites(timeout_s)
 
     def takeovers(self) -> list[dict[str, Any]]:
         """See `StatusStore`."""
@@ -152,7 +152,7 @@ class FollowedStatusStore(StatusStore):
     def _records_to_copy(self, active: str, status: dict[str, Any]) -> int | None:
         if active and status["role"] == "standby":
             with suppress(FinalityError):
-                sites = [open_site(self._settings(), name, patience_s=_BROKERS_S) for name in (active, status["site"])]
+                sites = [open_site(self._settings(), name, timeout_s=_BROKERS_S) for name in (active, status["site"])]
                 missing = [partition["records"] for partition in lag_of(*sites)]
                 return None if None in missing else sum(missing)
         return None

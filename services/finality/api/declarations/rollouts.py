@@ -5,7 +5,7 @@ from typing import Annotated, TypedDict
 import msgspec
 
 from finality.api.declarations.operation import operation
-from finality.features.rollouts.documents import MOST_RUNS, RolloutStatus
+from finality.features.rollouts.documents import MAX_RUNS, RolloutStatus
 from finality.formats.document_files import DocumentFile
 
 __all__ = [
@@ -24,7 +24,7 @@ class RolloutOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The options of `finality rollouts start`."""
 
     steps: str = "5,20,50,100"
-    step_runs: Annotated[int, msgspec.Meta(ge=1, le=MOST_RUNS)] = 1_000
+    step_runs: Annotated[int, msgspec.Meta(ge=1, le=MAX_RUNS)] = 1_000
     step_time: str = "1h"
     tolerance: float = 0.1
 

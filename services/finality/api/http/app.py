@@ -28,10 +28,10 @@ from finality.api.documents import (
 )
 from finality.api.documents.settings import ReceiverTestRequest, TokenRequest
 from finality.api.http.auth_guard import doorkeeper
-from finality.api.http.error_responses import HANDLERS, VISITOR
+from finality.api.http.error_responses import HANDLERS, PRINCIPAL
 from finality.api.http.job_key_routing import KeyPaths
 from finality.api.http.limits import BODY
-from finality.api.http.security_schemes import SCHEMES, VISITORS
+from finality.api.http.security_schemes import PRINCIPALS, SCHEMES
 from finality.api.nodes.routes import node_routes
 from finality.api.placement.policy_routes import PolicyAsked, policy_routes
 from finality.api.placement.routes import placement_routes
@@ -89,7 +89,7 @@ def build_app(backend: ServedBackend, access: Access, more: Sequence[Any] = (), 
             path=ROOT,
             servers=[Server(url=prefix or "/")],
             components=Components(security_schemes=SCHEMES),
-            security=VISITORS,
+            security=PRINCIPALS,
             render_plugins=[_Document(path="/openapi.json")],
             use_handler_docstrings=True,
             operation_id_creator=lambda handler, method, path: handler.handler_name,
@@ -161,7 +161,7 @@ class _StaleHeader:
         """Pass the request on, and add the header to its response if that is needed."""
 
         async def send_with_age(message: Any) -> None:
-            if message["type"] == "http.response.start" and VISITOR in scope["state"]:
+            if message["type"] == "http.response.start" and PRINCIPAL in scope["state"]:
                 outage_s = self._outage_s()
                 if outage_s or staleness.age_s is not None:
                     age_s = ceil(max(outage_s, staleness.age_s or 0.0))

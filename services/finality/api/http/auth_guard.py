@@ -12,14 +12,14 @@ from litestar.connection import ASGIConnection
 from litestar.exceptions import NotAuthorizedException, PermissionDeniedException, TooManyRequestsException
 from litestar.handlers.base import BaseRouteHandler
 
-from finality.api.caller_identity import Access, Role, Visitor
-from finality.api.http.error_responses import VISITOR
+from finality.api.caller_identity import Access, Principal, Role, authenticate
+from finality.api.http.error_responses import PRINCIPAL
 from finality.api.http.limits import Rate
 from finality.api.operations.caller import Caller
 from finality.core.errors import DependencyError
 from finality.site.audit.actor import acting_as
 
-__all__ = ["acting_for", "caller_of", "doorkeeper", "must_be", "still_counts", "visitor_of"]
+__all__ = ["acting_for", "authenticated_principal", "caller_of", "doorkeeper", "must_be", "still_counts"]
 
 _COUNTS = "finality.counts"
 Connection = ASGIConnection[Any, Any, Any, Any]
@@ -30,24 +30,24 @@ def doorkeeper(access: Access) -> Callable[[Connection, BaseRouteHandler], None]
     rate = Rate()
 
     def guard(connection: Connection, handler: BaseRouteHandler) -> None:
-        visitor = access.visitor(dict(connection.headers), connection.cookies)
+        principal = authenticate(access, dict(connection.headers), connection.cookies)
         address = connection.client.host if connection.client else ""
-        if not rate.takes(f"visitor {visitor.identity}" if visitor is not None else f"address {address}"):
+        if not rate.takes(f"visitor {principal.identity}" if principal is not None else f"address {address}"):
             raise TooManyRequestsException("rate limit exceeded; send fewer requests", headers={"Retry-After": "1"})
-        if visitor is None:
+        if principal is None:
             advice = getattr(access, "advice", "") or "sign in, or send a token as 'Authorization: Bearer TOKEN'"
             raise NotAuthorizedException(
                 f"authentication is required; {advice}", headers={"WWW-Authenticate": "Bearer"}
             )
-        connection.scope["state"][VISITOR] = visitor
-        connection.scope["state"][_COUNTS] = partial(_counts, access, connection, visitor)
+        connection.scope["state"][PRINCIPAL] = principal
+        connection.scope["state"][_COUNTS] = partial(_counts, access, connection, principal)
 
     return guard
 
 
-def _counts(access: Access, connection: Connection, visitor: Visitor) -> bool:
+def _counts(access: Access, connection: Connection, principal: Principal) -> bool:
     try:
-        return access.visitor(dict(connection.headers), connection.cookies) == visitor
+        return authenticate(access, dict(connection.headers), connection.cookies) == principal
     except DependencyError:  # The credentials cannot be checked at the moment.
         return True
 
@@ -58,25 +58,25 @@ def still_counts(request: Request[Any, Any, Any]) -> Callable[[], bool]:
     return found
 
 
-def visitor_of(request: Request[Any, Any, Any]) -> Visitor:
+def authenticated_principal(request: Request[Any, Any, Any]) -> Principal:
     """Return the caller that `doorkeeper` has authenticated."""
-    visitor: Visitor = request.scope["state"][VISITOR]
-    return visitor
+    principal: Principal = request.scope["state"][PRINCIPAL]
+    return principal
 
 
 def caller_of(request: Request[Any, Any, Any]) -> Caller:
     """Return the authenticated caller as the `Caller` of an operation."""
-    return Caller(visitor_of(request))
+    return Caller(authenticated_principal(request))
 
 
-def must_be(visitor: Visitor, role: Role) -> None:
+def must_be(principal: Principal, role: Role) -> None:
     """Raise 403 unless the caller has this role or a higher one."""
-    if not visitor.may(role):
+    if not principal.may(role):
         raise PermissionDeniedException(
-            f"this request requires the role {role}; {visitor.name} has the role {visitor.role}"
+            f"this request requires the role {role}; {principal.name} has the role {principal.role}"
         )
 
 
-def acting_for(visitor: Visitor) -> AbstractContextManager[None]:
+def acting_for(principal: Principal) -> AbstractContextManager[None]:
     """Attribute the changes in this block to the caller."""
-    return acting_as(visitor.audited_name, visitor.is_verified)
+    return acting_as(principal.audited_name, principal.is_verified)

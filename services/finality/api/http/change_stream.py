@@ -20,7 +20,7 @@ from typing import NamedTuple, Protocol
 
 import msgspec
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.documents import Job
 from finality.api.http.limits import STREAMS
 from finality.api.http.tenant_concurrency_limit import SharedSlots
@@ -191,13 +191,13 @@ def _place(changes: Changes, epoch: int, sent: dict[int, int]) -> str:
 
 
 async def news_of(
-    changes: Changes, visitor: Visitor, last_id: str, missed: Missed, counts: Callable[[], bool] = lambda: True
+    changes: Changes, principal: Principal, last_id: str, missed: Missed, counts: Callable[[], bool] = lambda: True
 ) -> AsyncGenerator[list[News]]:
     """Yield the changes that a caller may see, or an empty list after an idle period.
 
     `counts` returns whether the caller is still authenticated with the same permissions. Otherwise, the stream ends.
     """
-    if not changes.slots.acquire(visitor.tenants):
+    if not changes.slots.acquire(principal.tenants):
         return  # Another stream took the last slot after the route had checked. The client reconnects.
     changes.streams += 1
     try:
@@ -230,7 +230,7 @@ async def news_of(
             for row in told:
                 if row.index > sent.get(row.partition, 0):
                     sent[row.partition] = row.index
-                    if visitor.sees(row.tenant):
+                    if principal.sees(row.tenant):
                         news.append(News(_place(changes, epoch, sent), row.text))
             if news:
                 yield news
@@ -238,15 +238,15 @@ async def news_of(
                 yield []
     finally:
         changes.streams -= 1
-        changes.slots.release(visitor.tenants)
+        changes.slots.release(principal.tenants)
 
 
 async def stream_of(
-    changes: Changes, visitor: Visitor, last_id: str, missed: Missed, counts: Callable[[], bool] = lambda: True
+    changes: Changes, principal: Principal, last_id: str, missed: Missed, counts: Callable[[], bool] = lambda: True
 ) -> AsyncGenerator[bytes]:
     """Yield the changes of `news_of` as the body of a server-sent event stream."""
     yield b"retry: 2000\n\n"
-    async with aclosing(news_of(changes, visitor, last_id, missed, counts)) as parts:
+    async with aclosing(news_of(changes, principal, last_id, missed, counts)) as parts:
         async for news in parts:
             yield b"".join(map(_event, news)) or _SILENT
 

@@ -26,11 +26,11 @@ from finality.core.errors import (
 )
 from finality.runtime.service_log import SERVICE_LOG
 
-__all__ = ["HANDLERS", "PROBLEM", "VISITOR", "may_answer", "operation_problem", "problem"]
+__all__ = ["HANDLERS", "PRINCIPAL", "PROBLEM", "may_answer", "operation_problem", "problem"]
 
 PROBLEM = "application/problem+json"
-VISITOR = "finality.visitor"  # The key of the caller in a request's state.
-_CALM_S = 60.0
+PRINCIPAL = "finality.principal"  # The key of the caller in a request's state.
+_QUIET_PERIOD_S = 60.0
 _AWAY = "a service that this request depends on is unavailable; retry in a moment"
 _WORDS = {
     400: "The request is invalid. The detail field explains why.",
@@ -63,7 +63,7 @@ def operation_problem(request: Request[Any, Any, Any], error: FinalityError) -> 
     """Return the error response of an operation, with the exit code and messages that the CLI needs to report it."""
     if isinstance(error, UsageError | Rejected | DependencyError):
         response = _of_ours(request, error)
-    elif isinstance(error, Failed) or request.scope["state"][VISITOR].tenants is None:
+    elif isinstance(error, Failed) or request.scope["state"][PRINCIPAL].tenants is None:
         response = problem(409, str(error))
     else:
         response = _of_any(request, error)
@@ -91,8 +91,10 @@ def _of_ours(request: Request[Any, Any, Any], error: FinalityError) -> Response[
     if isinstance(error, UsageError | Rejected):
         return problem(400, str(error))
     if isinstance(error, DependencyError) or error.disposition is Disposition.RETRY:
-        visitor = request.scope["state"].get(VISITOR)
-        detail = str(error) if visitor is not None and visitor.tenants is None else _AWAY  # The error may name servers.
+        principal = request.scope["state"].get(PRINCIPAL)
+        detail = (
+            str(error) if principal is not None and principal.tenants is None else _AWAY
+        )  # The error may name servers.
         return problem(503, detail, {"Retry-After": "2"})
     return _of_any(request, error)
 
@@ -108,7 +110,7 @@ def _of_nesting(request: Request[Any, Any, Any], error: RecursionError) -> Respo
 def _of_any(request: Request[Any, Any, Any], error: Exception) -> Response[bytes]:
     """Log an internal error for the operator, and return a 500 response without details."""
     text = f"{request.method} {request.scope.get('path_template', '')}: {type(error).__name__}: {error}"
-    SERVICE_LOG.begins("request_failed", text[:500], calm_s=_CALM_S, level="error")
+    SERVICE_LOG.begins("request_failed", text[:500], quiet_period_s=_QUIET_PERIOD_S, level="error")
     return problem(500, "internal error; see the log of the API service")
 
 

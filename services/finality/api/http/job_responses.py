@@ -21,7 +21,8 @@ from finality.features.series.documents import excuse_document
 from finality.features.series.settings_lookup import Registry
 from finality.index.read_index import Row
 from finality.index.redaction import proof_text
-from finality.index.runs import Run, decode_run
+from finality.index.run_merging import decode_run
+from finality.index.runs import StoredRun
 from finality.index.tables import changed_ms, place_of
 from finality.index.waiting_reasons import advice_on, with_pending_miss
 from finality.index.write_index import Change
@@ -47,7 +48,7 @@ def job_of(row: Row) -> Job:
     return _job(row.run, row.place, row.partition, row.number)
 
 
-def with_excuse(job: _Shown, registry: Registry, run: Run | None = None) -> _Shown:
+def with_excuse(job: _Shown, registry: Registry, run: StoredRun | None = None) -> _Shown:
     """Add the excuse to a job's document, if it has one. `run` identifies the attempt, if the key has several."""
     if excuse := registry.excuse_of(run) if run else registry.excuse(job.key, job.attempts):
         job.excuse = excuse_document(job.key, excuse)
@@ -66,7 +67,7 @@ def job_of_change(change: Change) -> Job:
     return _job(change.run, place, change.partition, change.number)
 
 
-def _job(run: Run, place: int, partition: int, number: int) -> Job:
+def _job(run: StoredRun, place: int, partition: int, number: int) -> Job:
     run = with_pending_miss(run)
     key = parse_job_key(run.job)
     return Job(
@@ -93,7 +94,7 @@ def _job(run: Run, place: int, partition: int, number: int) -> Job:
     )
 
 
-def _took(run: Run) -> int | None:
+def _took(run: StoredRun) -> int | None:
     """Return a run's duration in ns. Some entries have the reported end before the run has an outcome."""
     end = run.reported_end_ns
     if run.outcome or end is None or not 0 < run.start_ns <= end:
@@ -101,7 +102,7 @@ def _took(run: Run) -> int | None:
     return end - run.start_ns
 
 
-def _max_took(run: Run) -> int | None:
+def _max_took(run: StoredRun) -> int | None:
     """Return an upper bound on the duration of a run that has ended, while its entry does not have the end yet."""
     is_waiting = not run.outcome and not run.end and run.phase in ENDED
     return run.time_ns - run.start_ns if is_waiting and 0 < run.start_ns <= run.time_ns else None
@@ -112,7 +113,7 @@ def seconds_of(nanoseconds: float | None) -> float | None:
     return None if nanoseconds is None else round(nanoseconds / 1e9, 3)
 
 
-def _described(run: Run) -> dict[str, Any]:
+def _described(run: StoredRun) -> dict[str, Any]:
     names = ("display_name", "series", "labels", "url", "group", "state", "metrics", "parent")
     advice = advice_on(run)
     texts = {"message": in_original_order(run.message), "error": error_line(run.message), "advice": advice}

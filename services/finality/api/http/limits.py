@@ -30,13 +30,13 @@ __all__ = [
     "EXPORT_S",
     "HEAVY_OPERATIONS",
     "LETTERS",
+    "MAX_PAGE_SIZE",
+    "MAX_SERIES_PAGE",
     "OPERATIONS",
     "OPERATIONS_OF_CALLER",
     "OPERATION_BODY",
     "PAGE",
-    "PAGE_MOST",
     "REHEARSED",
-    "SERIES_MOST",
     "STREAMS",
     "VERIFY_S",
     "Rate",
@@ -54,9 +54,9 @@ OPERATIONS = 32
 OPERATIONS_OF_CALLER = 8
 OPERATION_BODY = 16_000_000
 PAGE = 50
-PAGE_MOST = 1_000
+MAX_PAGE_SIZE = 1_000
 REHEARSED = 1_000
-SERIES_MOST = 200
+MAX_SERIES_PAGE = 200
 STREAMS = 1_000
 VERIFY_S = 600.0
 _EACH_SECOND = 500.0
@@ -71,12 +71,12 @@ class Rate:
         self._clock = clock
         self._left: OrderedDict[str, tuple[float, float]] = OrderedDict()
 
-    def takes(self, visitor: str) -> bool:
+    def takes(self, principal: str) -> bool:
         """Count a request, and return False if it exceeds the rate limit."""
         now = self._clock()
-        left, at = self._left.pop(visitor, (_AT_ONCE, now))
+        left, at = self._left.pop(principal, (_AT_ONCE, now))
         left = min(_AT_ONCE, left + (now - at) * _EACH_SECOND)
-        self._left[visitor] = (left - 1 if left >= 1 else left, now)
+        self._left[principal] = (left - 1 if left >= 1 else left, now)
         if len(self._left) > _REMEMBERED:
             self._left.popitem(last=False)
         return left >= 1

@@ -24,7 +24,8 @@ class BelowPrefix:
         if scope["type"] != "http":
             await self._app(scope, receive, send)
             return
-        prefix, raw = self._prefix.encode(), scope.get("raw_path") or b""
+        prefix = self._prefix.encode()
+        raw = scope.get("raw_path") or b""
         if raw == prefix or raw.startswith(prefix + b"/"):
             scope = {**scope, "path": scope["path"][len(prefix) :] or "/", "raw_path": raw[len(prefix) :] or b"/"}
 

@@ -6,7 +6,7 @@ from litestar.openapi.spec import Reference, SecurityRequirement, SecurityScheme
 
 from finality.api.access.authenticator import COOKIE
 
-__all__ = ["ANYBODY", "SCHEMES", "SENDERS", "VISITORS"]
+__all__ = ["ANYBODY", "PRINCIPALS", "SCHEMES", "SENDERS"]
 
 SCHEMES: dict[str, SecurityScheme | Reference] = {
     "token": SecurityScheme(
@@ -18,5 +18,5 @@ SCHEMES: dict[str, SecurityScheme | Reference] = {
     "gitlab": SecurityScheme("apiKey", "The secret token of GitLab's webhook.", "X-Gitlab-Token", "header"),
 }
 ANYBODY: list[SecurityRequirement] = [{}]
-VISITORS: list[SecurityRequirement] = [{"token": []}, {"session": []}]
+PRINCIPALS: list[SecurityRequirement] = [{"token": []}, {"session": []}]
 SENDERS: list[SecurityRequirement] = [{name: []} for name in ("token", "password", "github", "gitlab")]

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.documents import Alert, Partition, SiteRow, TakeoverRow, Voter
 from finality.api.http.timestamps import time_of
 
@@ -18,7 +18,7 @@ __all__ = ["alerts_of", "partition_of_row", "sites_for", "takeovers_for"]
 _HIDDEN = "a server cannot be reached"
 
 
-def sites_for(documents: Sequence[Mapping[str, Any]], visitor: Visitor, here: str) -> list[SiteRow]:
+def sites_for(documents: Sequence[Mapping[str, Any]], principal: Principal, here: str) -> list[SiteRow]:
     """Return the sites as this caller may see them.
 
     `documents` are those of `finality site status --json`, with `copy_behind`. `here` is the site whose log the API
@@ -36,7 +36,7 @@ def sites_for(documents: Sequence[Mapping[str, Any]], visitor: Visitor, here: st
             partitions=list(map(partition_of_row, row["partitions"])),
             copy_behind=row.get("copy_behind"),
             debts=[f"{debt['what']}; {debt['why']}" for debt in row["debts"]],
-            unreachable=row["unreachable"] if visitor.tenants is None else [_HIDDEN] * bool(row["unreachable"]),
+            unreachable=row["unreachable"] if principal.tenants is None else [_HIDDEN] * bool(row["unreachable"]),
             here=row["site"] == here,
         )
         for row in documents
@@ -56,7 +56,7 @@ def partition_of_row(row: dict[str, Any]) -> Partition:
     )
 
 
-def alerts_of(documents: Sequence[dict[str, Any]], visitor: Visitor) -> list[Alert]:
+def alerts_of(documents: Sequence[dict[str, Any]], principal: Principal) -> list[Alert]:
     """Return the open system alerts of all sites, newest first."""
     found = [
         Alert(
@@ -64,7 +64,7 @@ def alerts_of(documents: Sequence[dict[str, Any]], visitor: Visitor) -> list[Ale
             site=row["site"],
             partition=row["partition"],
             replica=row["replica"],
-            text=row["text"] if visitor.tenants is None else row["name"],
+            text=row["text"] if principal.tenants is None else row["name"],
             since=time_of(row["since"]),
         )
         for document in documents
@@ -73,7 +73,7 @@ def alerts_of(documents: Sequence[dict[str, Any]], visitor: Visitor) -> list[Ale
     return sorted(found, key=lambda alert: alert.since, reverse=True)
 
 
-def takeovers_for(rows: Sequence[dict[str, Any]], visitor: Visitor) -> list[TakeoverRow]:
+def takeovers_for(rows: Sequence[dict[str, Any]], principal: Principal) -> list[TakeoverRow]:
     """Convert the rows of `takeovers_of` into the documents that this caller may see."""
     return [
         TakeoverRow(
@@ -85,7 +85,7 @@ def takeovers_for(rows: Sequence[dict[str, Any]], visitor: Visitor) -> list[Take
             not_copied=row["not_copied"],
             owed=row["owed"],
             changed=row["changed"],
-            trouble=row["trouble"] if visitor.tenants is None or not row["trouble"] else _HIDDEN,
+            trouble=row["trouble"] if principal.tenants is None or not row["trouble"] else _HIDDEN,
         )
         for row in rows
     ]

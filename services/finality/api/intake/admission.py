@@ -18,7 +18,7 @@ from litestar.exceptions import (
 )
 
 from finality.api.access.authenticator import Gate
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.http.limits import Rate
 from finality.api.intake.bodies import TooLarge
 from finality.api.intake.kafka_producer import Outbox
@@ -55,7 +55,7 @@ class Admission:
         self._buckets = buckets
         self._rate = Rate()
 
-    def caller(self, request: Request[Any, Any, Any], key: str = "") -> Visitor | None:
+    def caller(self, request: Request[Any, Any, Any], key: str = "") -> Principal | None:
         """Apply the rate limit to a request, and return its authenticated sender, or None.
 
         `key` is a token from the URL path.
@@ -68,20 +68,20 @@ class Admission:
             )
         return sender
 
-    def sender(self, request: Request[Any, Any, Any]) -> Visitor:
+    def sender(self, request: Request[Any, Any, Any]) -> Principal:
         """Return the request's authenticated sender, or raise 401 or 403. For endpoints that accept no webhooks."""
         if (sender := self.caller(request)) is None:
             raise self.unknown(request.headers)
         return sender
 
-    def ping_sender(self, request: Request[Any, Any, Any], key: str) -> Visitor:
+    def ping_sender(self, request: Request[Any, Any, Any], key: str) -> Principal:
         """Return a ping's authenticated sender, or raise 401 or 403.
 
         The 401 offers Basic authentication, because clients such as wget send a password only after that challenge.
         """
         if (sender := self.caller(request, key)) is not None:
             return sender
-        if self._gate.is_undecided or self._gate.visitor(_credentials(request, key), {}) is not None:
+        if self._gate.is_undecided or self._gate.principal(_credentials(request, key), {}) is not None:
             raise self.unknown(_credentials(request, key))
         self._gate.rejected_report()
         if key:
@@ -100,7 +100,7 @@ class Admission:
         if self._gate.is_undecided:
             return OutOfContact(self._gate.advice)
         self._gate.rejected_report()
-        if self._gate.visitor(headers, {}) is not None:
+        if self._gate.principal(headers, {}) is not None:
             return PermissionDeniedException("this request requires a token with the role producer or operator")
         return NotAuthorizedException(
             "authentication is required; send a token or a configured webhook secret", headers=_BEARER
@@ -116,7 +116,7 @@ class Admission:
                 self._gate.rejected_report()
                 raise
 
-    async def send(self, source: str, records: list[Sent], sender: Visitor | None) -> None:
+    async def send(self, source: str, records: list[Sent], sender: Principal | None) -> None:
         """Sign the records with their sender's name, and wait until Kafka has stored them.
 
         `sender` is None for a webhook.
@@ -132,7 +132,7 @@ class Admission:
                 with suppress(_WouldBlockError):
                     ready = signed(rows, _never_write)
             if not ready:
-                ready = await sync_to_thread(signed, rows, self._gate.say)
+                ready = await sync_to_thread(signed, rows, self._gate.put_note)
             await self._outbox.send(source, ready)
 
         try:
@@ -150,7 +150,7 @@ def _credentials(request: Request[Any, Any, Any], key: str) -> Mapping[str, str]
     return {"authorization": f"Bearer {key}"} if key else request.headers
 
 
-def _name_of(sender: Visitor | None, source: str) -> str:
+def _name_of(sender: Principal | None, source: str) -> str:
     """Return the sender's name. A user's name is prefixed if it could be mistaken for a topic or a webhook."""
     if sender is None:
         return f"webhook {source}"

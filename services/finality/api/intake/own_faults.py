@@ -11,7 +11,9 @@ from finality.runtime.service_log import SERVICE_LOG
 
 __all__ = ["own_faults"]
 
-_CALM_S = 60.0  # This must be longer than a request takes to fail, or the log would call a lasting fault resolved.
+_QUIET_PERIOD_S = (
+    60.0  # This must be longer than a request takes to fail, or the log would call a lasting fault resolved.
+)
 
 
 @contextmanager
@@ -26,5 +28,5 @@ def own_faults() -> Iterator[None]:
     except CollectionFull:
         raise
     except FinalityError as error:
-        SERVICE_LOG.begins("reports_not_stored", f"senders get status 503: {error}", calm_s=_CALM_S)
+        SERVICE_LOG.begins("reports_not_stored", f"senders get status 503: {error}", quiet_period_s=_QUIET_PERIOD_S)
         raise DependencyError(str(error)) from None

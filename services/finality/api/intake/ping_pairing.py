@@ -77,13 +77,13 @@ _PREFIXES = tuple(note_key(collection.kind, "") for collection in (STARTS, _ENDS
 class OpenRuns:
     """Pairs the end ping of a run with its start ping. Only the server's event loop calls the methods.
 
-    `read` returns the records of the notes topic from an offset, or "beginning", to its end. `say` writes a record to
-    that topic. Both may block. If either fails, the methods raise `DependencyError`.
+    `read` returns the records of the notes topic from an offset, or "beginning", to its end. `put_note` writes a record
+    to that topic. Both may block. If either fails, the methods raise `DependencyError`.
     """
 
-    def __init__(self, read: Callable[[Any], Iterable[Record]], say: Write) -> None:
+    def __init__(self, read: Callable[[Any], Iterable[Record]], put_note: Write) -> None:
         self._read = read
-        self._say: Write = own_faults()(say)
+        self._put_note: Write = own_faults()(put_note)
         self._notes = Notes()
         self._offset = 0
         self._reading: asyncio.Task[None] | None = None
@@ -125,9 +125,9 @@ class OpenRuns:
         if use != _EXIT_CODES.get(self._notes, ident, now):
             with suppress(CollectionFull):
                 if use is None:
-                    await _in_time(sync_to_thread(_EXIT_CODES.delete, self._notes, ident, now, via=self._say))
+                    await _in_time(sync_to_thread(_EXIT_CODES.delete, self._notes, ident, now, via=self._put_note))
                 else:
-                    await _in_time(sync_to_thread(_EXIT_CODES.put, self._notes, ident, use, now, via=self._say))
+                    await _in_time(sync_to_thread(_EXIT_CODES.put, self._notes, ident, use, now, via=self._put_note))
                 self._read_at = 0
 
     async def _catch_up(self, max_age_ns: int = 0) -> None:
@@ -181,7 +181,7 @@ class OpenRuns:
         key = note_key(runs.kind, ident)
         began = time.monotonic_ns()
         self._writer.begin_write(key, run.id, began)
-        await _in_time(sync_to_thread(runs.put, self._notes, ident, run, time.time_ns(), via=self._say))
+        await _in_time(sync_to_thread(runs.put, self._notes, ident, run, time.time_ns(), via=self._put_note))
         self._unread[key] = (run, time.monotonic_ns())
         if not self._writer.is_announced(time.monotonic_ns()):
             await self._catch_up()

@@ -10,7 +10,7 @@ import math
 import time
 from collections.abc import Callable, Mapping
 
-from finality.core.metrics import Figure, by_label
+from finality.core.metrics import MetricSample, by_label
 from finality.options import TenantOptions
 from finality.workers.ingest.rate_windows import WINDOW_S
 
@@ -77,6 +77,6 @@ class RateBuckets:
                 bucket.credit = min(bucket.rate * _OUTAGE_S, bucket.credit + (now - bucket.failing_since) * bucket.rate)
                 bucket.failing_since = None
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the metric of rejected events for each tenant that has a limit."""
         return by_label("finality_tenant_limited_events_total", self.limited)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.intake.bodies import cloudevent_headers, entries_of, lines_of
 from finality.core.errors import DependencyError, Rejected, UsageError
 from finality.core.event import MAX_SERIES, Event
@@ -53,7 +53,7 @@ def records_in(
     media: str,
     headers: Mapping[str, str],
     body: bytes,
-    sender: Visitor | None,
+    sender: Principal | None,
     others: TenantSources | None = None,
 ) -> list[Sent]:
     """Return the records of a request. `media` is one of `JSON` or `LINES`.
@@ -99,7 +99,7 @@ def values_in(media: str, body: bytes, has_arrays: bool) -> Iterable[bytes]:
 
 
 def _map(
-    source: Source, value: bytes, headers: Headers, sender: Visitor | None, others: TenantSources | None
+    source: Source, value: bytes, headers: Headers, sender: Principal | None, others: TenantSources | None
 ) -> tuple[tuple[Event, ...], Headers]:
     """Map a record to events, and return them with the headers that make ingest derive the same events.
 
@@ -120,6 +120,6 @@ def _describes_no_run(value: bytes) -> bool:
     return is_static and any("name" in found.inner(name) for name in ("job", "dataset"))
 
 
-def _is_of(sender: Visitor, event: Event) -> bool:
+def _is_of(sender: Principal, event: Event) -> bool:
     """Whether the sender may report this job, its parent and its root, whose outcomes the event can affect."""
     return all(sender.sees(parse_job_key(key).tenant) for key in (event.job, event.parent, event.root) if key)

@@ -17,7 +17,7 @@ from litestar.openapi.spec import OpenAPIMediaType, OpenAPIType, Operation, Requ
 from litestar.params import FromPath, FromQuery
 
 from finality.api.access.authenticator import Gate
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.documents import Problem
 from finality.api.http.error_responses import PROBLEM, may_answer
 from finality.api.http.security_schemes import SENDERS
@@ -245,7 +245,7 @@ class _DeclaredIntake:
         # Ingest removes the fields that the site's fold version does not support.
         self._mapper = Mapper(context, lambda: max(FOLD_VERSIONS))
 
-    def find(self, name: str, tenant: str, sender: Visitor) -> Declared | None:
+    def find(self, name: str, tenant: str, sender: Principal) -> Declared | None:
         """The Source of this name among the sender's tenants. Raises `UsageError` if there are several."""
         found = [
             row

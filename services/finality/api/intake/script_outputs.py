@@ -12,7 +12,7 @@ from litestar.exceptions import ClientException, NotFoundException, TooManyReque
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import FromQuery
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.http.error_responses import may_answer
 from finality.api.http.security_schemes import SENDERS
 from finality.api.intake.admission import Admission, refusals
@@ -49,7 +49,7 @@ class _Output(msgspec.Struct):
 
 
 def output_handler(
-    admission: Admission, outputs: OutputWriter | None, tenant_of: Callable[[Visitor, str], str]
+    admission: Admission, outputs: OutputWriter | None, tenant_of: Callable[[Principal, str], str]
 ) -> HTTPRouteHandler:
     """Return the route `/script-outputs`. `tenant_of` checks the tenant that a sender names."""
 

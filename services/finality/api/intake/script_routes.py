@@ -22,7 +22,7 @@ from litestar.exceptions import ClientException, NotFoundException, PermissionDe
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import FromQuery
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.http.error_responses import may_answer
 from finality.api.http.options_method import with_options
 from finality.api.http.ping_arrival_time import arrival_of
@@ -180,7 +180,8 @@ def _message_of(output: str, scrub: Scrubber) -> str:
 
 async def _ping(intake: _Intake, request: _Request, rid: str, tenant: str, order: str) -> str:
     admission, runs, scrub, outputs, contracts = intake
-    name, event = request.path_params["name"], request.path_params.get("event", "")
+    name = request.path_params["name"]
+    event = request.path_params.get("event", "")
     if _is_from_a_page(request.headers):
         raise PermissionDeniedException("a web page cannot send pings; use a program such as curl")
     sender = admission.ping_sender(request, request.path_params.get("key", ""))
@@ -206,7 +207,9 @@ async def _ping(intake: _Intake, request: _Request, rid: str, tenant: str, order
         has_empty_code = not event and request.scope["raw_path"].partition(b"?")[0].endswith(b"/")
         if has_empty_code and await runs.had_exit_code(tenant, name):
             # The code may have been zero or not. Both endings together give UNPROVEN on every fold version.
-            phases, report.reason, report.message = ["FAILED", "SUCCEEDED"], "NO_EXIT_CODE", _EMPTY_CODE
+            phases = ["FAILED", "SUCCEEDED"]
+            report.reason = "NO_EXIT_CODE"
+            report.message = _EMPTY_CODE
         elif report.end:
             await runs.note_ending(tenant, name, event.isdigit())
         if rid:
@@ -274,7 +277,7 @@ def _is_from_a_page(headers: Mapping[str, str]) -> bool:
     return headers.get("sec-fetch-site", "none") != "none" or any(name in headers for name in marks)
 
 
-def _tenant_of(sender: Visitor, named: str) -> str:
+def _tenant_of(sender: Principal, named: str) -> str:
     if fault := tenant_fault(named):
         raise ClientException(fault)
     if named and not sender.sees(named):

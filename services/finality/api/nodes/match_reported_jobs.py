@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.core.event import ENDED
 from finality.core.job_key import is_job_key, parse_job_key
 from finality.core.results.agent_reports import JobReport
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader, Row
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.tables import changed_ms
 
 __all__ = ["find_job"]
@@ -22,7 +22,7 @@ _SKEW_MS = 5_000
 _STEM = 58  # Kubernetes cuts the generated part of a name to this length, and appends five random characters.
 
 
-def find_job(jobs: IndexReader, sender: Visitor, report: JobReport, instance: str) -> Run | None:
+def find_job(jobs: IndexReader, sender: Principal, report: JobReport, instance: str) -> StoredRun | None:
     """Return the indexed run that matches an agent's job report, or None if the sender's tenants have none or
     several.
     """
@@ -33,7 +33,7 @@ def find_job(jobs: IndexReader, sender: Visitor, report: JobReport, instance: st
         row = jobs.job(report.key) if parts and sender.sees(parts.tenant) and parts.source == source else None
         return row and row.run
 
-    def search(text: str, fits: Callable[[Run], bool], is_unique: bool = False) -> list[Run]:
+    def search(text: str, fits: Callable[[StoredRun], bool], is_unique: bool = False) -> list[StoredRun]:
         rows, _ = jobs.page(JobQuery(sender.tenants, source=source, text=text, phrase=text.lower()), _CANDIDATES)
         found = [(row, row.run) for row in rows]
         return [
@@ -43,7 +43,7 @@ def find_job(jobs: IndexReader, sender: Visitor, report: JobReport, instance: st
             and (is_unique or (_was_open(row, run, report.seen) and instance in ("", parse_job_key(run.job).instance)))
         ]
 
-    def by_id(kind: str, ident: str, is_unique: bool = False) -> list[Run]:
+    def by_id(kind: str, ident: str, is_unique: bool = False) -> list[StoredRun]:
         ending = f"/{kind}/{ident}"
         return search(ending, lambda run: run.job.endswith(ending), is_unique)
 
@@ -62,7 +62,7 @@ def find_job(jobs: IndexReader, sender: Visitor, report: JobReport, instance: st
     return still_open[0] if len(still_open) == 1 else None
 
 
-def _was_open(row: Row, run: Run, seen_ms: int) -> bool:
+def _was_open(row: Row, run: StoredRun, seen_ms: int) -> bool:
     """Whether the run was open when the agent first saw its cgroup.
 
     This check is needed because names and Slurm IDs are reused.
@@ -73,7 +73,7 @@ def _was_open(row: Row, run: Run, seen_ms: int) -> bool:
     return run.phase not in ENDED or ended_ms >= seen_ms - _SKEW_MS
 
 
-def _owns(run: Run, namespace: str, pod: str) -> bool:
+def _owns(run: StoredRun, namespace: str, pod: str) -> bool:
     """Whether `run` is a Kubernetes Job in `namespace` whose Pods could have the name `pod`."""
     if parse_job_key(run.job).kind != "job" or run.labels.get("namespace") != namespace:
         return False

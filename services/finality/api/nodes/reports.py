@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from finality.api.backend.freshness import Freshness
 from finality.api.backend.server_backend import ServedBackend
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.intake.request_to_records import Sent
 from finality.api.nodes.match_reported_jobs import find_job
 from finality.api.nodes.usage_summaries import PEAK, combined
@@ -28,7 +28,7 @@ from finality.core.results.agent_reports import (
     interventions_id,
 )
 from finality.core.results.node_reports import NODES, NodeReport
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.runtime.service_log import SERVICE_LOG
 
 __all__ = ["summary_events", "take_report"]
@@ -37,7 +37,7 @@ _FAULTS = ("usage_oom_kills", "usage_write_errors", "usage_over_memory_limit", "
 
 
 def take_report(
-    backend: ServedBackend, sender: Visitor, report: AgentReport, by_root: Collection[str]
+    backend: ServedBackend, sender: Principal, report: AgentReport, by_root: Collection[str]
 ) -> tuple[list[JobAnswer], list[Sent]]:
     """Store an agent's node state and decisions, and return the per-job responses and the usage events to send.
 
@@ -71,7 +71,7 @@ def take_report(
     return answers, records
 
 
-def summary_events(run: Run, report: JobReport) -> Iterator[Event]:
+def summary_events(run: StoredRun, report: JobReport) -> Iterator[Event]:
     """Yield events that carry only metrics. They have no phase, attempt or new time, so they cannot change how a job
     ended.
 
@@ -100,7 +100,7 @@ def summary_events(run: Run, report: JobReport) -> Iterator[Event]:
             )
 
 
-def _contracts_of(backend: ServedBackend, runs: list[Run]) -> dict[tuple[str, str], Contract]:
+def _contracts_of(backend: ServedBackend, runs: list[StoredRun]) -> dict[tuple[str, str], Contract]:
     """The applied contracts. They are read again if one of these runs has a contract that is newer than the cache."""
 
     def read(freshness: Freshness) -> dict[tuple[str, str], Contract]:
@@ -123,13 +123,13 @@ def _policy_of(contract: Contract | None) -> JobPolicy:
     )
 
 
-def _store_node(backend: ServedBackend, sender: Visitor, state: NodeReport, now: int) -> None:
+def _store_node(backend: ServedBackend, sender: Principal, state: NodeReport, now: int) -> None:
     ident = state.node if sender.tenants is None else f"{','.join(sorted(sender.tenants))}/{state.node}"
     share = 1.0 if sender.tenants is None else 0.5  # Tenants cannot crowd out the shared nodes.
     try:
         NODES.put(backend.notes.records, ident, state, now, via=backend.notes.write, share=share)
     except CollectionFull as error:
-        SERVICE_LOG.begins("too_many_nodes", f"{state.node} is not listed, because {error}", calm_s=120.0)
+        SERVICE_LOG.begins("too_many_nodes", f"{state.node} is not listed, because {error}", quiet_period_s=120.0)
 
 
 def _store_decisions(backend: ServedBackend, record: Interventions, now: int) -> None:
@@ -142,4 +142,4 @@ def _store_decisions(backend: ServedBackend, record: Interventions, now: int) ->
         INTERVENTIONS.put(notes, ident, record, now, via=backend.notes.write, share=share)
     except CollectionFull as error:
         text = f"an intervention is only in the agent's log, because {error}"
-        SERVICE_LOG.begins("too_many_interventions", text, calm_s=120.0)
+        SERVICE_LOG.begins("too_many_interventions", text, quiet_period_s=120.0)

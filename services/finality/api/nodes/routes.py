@@ -15,8 +15,8 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
 from finality.api.backend.server_backend import ServedBackend
-from finality.api.caller_identity import Visitor
-from finality.api.http.auth_guard import visitor_of
+from finality.api.caller_identity import Principal
+from finality.api.http.auth_guard import authenticated_principal
 from finality.api.http.error_responses import may_answer
 from finality.api.http.security_schemes import SENDERS
 from finality.api.http.timestamps import time_of_ms
@@ -30,7 +30,7 @@ from finality.core.results.node_reports import NodeReport, Pressure
 __all__ = ["agent_routes", "node_routes"]
 
 _BODY = 1_000_000
-_MOST = 500
+_MAX_INTERVENTIONS = 500
 _EXAMPLE = {"node": "n1", "jobs": [{"reference": {"kind": "slurm", "id": "4711"}}]}
 _Ask = Request[Any, Any, Any]
 _Filter = Annotated[str, Parameter(description="An exact value. Default: all.", max_length=512)]
@@ -121,26 +121,26 @@ def node_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     @get("/nodes", summary="List nodes", responses=may_answer(), sync_to_thread=True)
     def list_nodes(request: _Ask) -> list[NodeRow]:
         """Lists the nodes that have reported in the last day. Shared nodes need access to all tenants."""
-        visitor = visitor_of(request)
+        principal = authenticated_principal(request)
         now = time.time_ns()
         found = [(_tenants_of(ident), report) for ident, report in backend.notes.nodes.items()]
-        rows = [_row(report, tenants, now) for tenants, report in found if _sees(visitor, tenants)]
+        rows = [_row(report, tenants, now) for tenants, report in found if _sees(principal, tenants)]
         return sorted(rows, key=lambda row: (row.node, row.tenants))
 
     @get("/interventions", summary="List interventions", responses=may_answer(), sync_to_thread=True)
     def list_interventions(request: _Ask, job: _Filter = "", node: _Filter = "") -> list[InterventionRow]:
         """Lists the latest 500 decisions of the guard and the job watchdog from the last seven days, newest first."""
-        visitor = visitor_of(request)
+        principal = authenticated_principal(request)
         found = (
             (one.at, place, record, one)
             for record in backend.notes.interventions.values()
             if job in ("", record.job) and node in ("", record.node)
-            if _sees(visitor, [record.job.partition("/")[0]] if record.job else [])
+            if _sees(principal, [record.job.partition("/")[0]] if record.job else [])
             for place, one in enumerate(record.decisions)
         )
         return [
             InterventionRow(time_of_ms(at), record.node, record.job, one.action, one.reason, one.advised)
-            for at, _, record, one in nlargest(_MOST, found, key=lambda row: row[:2])
+            for at, _, record, one in nlargest(_MAX_INTERVENTIONS, found, key=lambda row: row[:2])
         ]
 
     return [list_nodes, list_interventions]
@@ -150,8 +150,8 @@ def _tenants_of(ident: str) -> list[str]:
     return ident.rpartition("/")[0].split(",") if "/" in ident else []
 
 
-def _sees(visitor: Visitor, tenants: list[str]) -> bool:
-    return visitor.tenants is None or (bool(tenants) and all(map(visitor.sees, tenants)))
+def _sees(principal: Principal, tenants: list[str]) -> bool:
+    return principal.tenants is None or (bool(tenants) and all(map(principal.sees, tenants)))
 
 
 def _row(report: NodeReport, tenants: list[str], now: int) -> NodeRow:

@@ -54,7 +54,7 @@ def combined(notes: Notes, write: Write, job: str, node: str, report: JobReport,
             SUMMARIES.put(notes, ident, own, now, via=write)
     except CollectionFull as error:
         text = f"the usage of jobs with several Pods or nodes is not added up, because {error}"
-        SERVICE_LOG.begins("too_many_summaries", text, calm_s=120.0)
+        SERVICE_LOG.begins("too_many_summaries", text, quiet_period_s=120.0)
     parts = list((SUMMARIES_OF_JOB.get(notes, job, now) | {ident: own}).values())
     return msgspec.structs.replace(report, number=sum(part.number for part in parts), metrics=_merged(parts, adds=True))
 

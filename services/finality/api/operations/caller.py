@@ -8,7 +8,7 @@ from functools import wraps
 from typing import Any, TypeVar, cast
 
 from finality.api.backend.backend import Backend
-from finality.api.caller_identity import Role, Visitor
+from finality.api.caller_identity import Principal, Role
 from finality.api.declarations.jobs import checked_key
 from finality.api.declarations.operation import Operation
 from finality.core.errors import Forbidden
@@ -27,15 +27,15 @@ class Caller:
     A remote caller must not be able to make this process read a file or a secret.
     """
 
-    def __init__(self, visitor: Visitor, *, is_remote: bool = True) -> None:
-        self.visitor = visitor
+    def __init__(self, principal: Principal, *, is_remote: bool = True) -> None:
+        self.principal = principal
         self.is_remote = is_remote
-        self.tenants = visitor.tenants  # None means all tenants.
+        self.tenants = principal.tenants  # None means all tenants.
         self.messages: list[str] = []
 
     def sees(self, tenant: str) -> bool:
         """Return whether this is one of the caller's tenants."""
-        return self.visitor.sees(tenant)
+        return self.principal.sees(tenant)
 
     def report(self, line: str) -> None:
         """Report progress or a warning to the caller. The operation returns `messages` with its result."""
@@ -51,7 +51,7 @@ class Caller:
 
         It always includes the caller, so a remote caller cannot impersonate `owner`.
         """
-        return f"{self.visitor.name} for {owner}" if owner else self.visitor.name
+        return f"{self.principal.name} for {owner}" if owner else self.principal.name
 
     def tenant(self, name: str) -> str:
         """Return the given tenant, or else the caller's only one, or else `default`. Raises `Forbidden`."""
@@ -66,17 +66,17 @@ class Caller:
 
     def require_role(self, role: Role) -> None:
         """Raise `Forbidden` if the caller has a lower role."""
-        if not self.visitor.may(role):
+        if not self.principal.may(role):
             raise Forbidden(
-                f"this request requires the role {role}; {self.visitor.name} has the role {self.visitor.role}"
+                f"this request requires the role {role}; {self.principal.name} has the role {self.principal.role}"
             )
 
     def require_tenant(self, tenant: str) -> None:
         """Raise `Forbidden` unless this is one of the caller's tenants."""
         if not self.sees(tenant):
             raise Forbidden(
-                f"{self.visitor.name} does not have permission for tenant {tenant[:80]!r}; specify one of the token's "
-                f"tenants: {', '.join(sorted(self.tenants or ()))[:150]}"
+                f"{self.principal.name} does not have permission for tenant {tenant[:80]!r}; specify one of the "
+                f"token's tenants: {', '.join(sorted(self.tenants or ()))[:150]}"
             )
 
     def require_all_tenants(self, what: str) -> None:
@@ -100,9 +100,9 @@ def requires(role: Role) -> Callable[[_F], _F]:
             if role == "reader":
                 return function(caller, backend, *args, **kwargs)
             backend.require_contact()
-            name = caller.visitor.audited_name if caller.is_remote else caller.visitor.name
+            name = caller.principal.audited_name if caller.is_remote else caller.principal.name
             try:
-                with acting_as(name, caller.is_remote and caller.visitor.is_verified):
+                with acting_as(name, caller.is_remote and caller.principal.is_verified):
                     return function(caller, backend, *args, **kwargs)
             finally:
                 backend.contracts.expire()

@@ -39,7 +39,7 @@ def visible_dead_letters(
 
     def is_visible(letter: Letter) -> bool:
         owners = topics.owners.get(letter.origin.topic_id) if letter.origin else None
-        return all(map(caller.sees, owners)) if owners else caller.visitor.sees_job(letter.job)
+        return all(map(caller.sees, owners)) if owners else caller.principal.sees_job(letter.job)
 
     return filter(is_visible, letters), topics
 

@@ -39,7 +39,7 @@ from finality.features.series.documents import excuse_document
 from finality.features.series.records import Excuse
 from finality.features.series.settings_lookup import Registry
 from finality.index.redaction import hide_fields, proof_text
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.waiting_reasons import standing_miss, standing_miss_of, waits_for, with_pending_miss
 from finality.site.await_command import Answers
 
@@ -86,7 +86,7 @@ def list_jobs_by_key(
     order: JobOrder = "key",
 ) -> JobListing:
     """Return the first matching jobs, and the position from which `list_new_outcomes` continues."""
-    found = backend.runs.select(RunQuery(selection.compiled(), limit, ended_only, order == "newest"), caller.visitor)
+    found = backend.runs.select(RunQuery(selection.compiled(), limit, ended_only, order == "newest"), caller.principal)
     jobs = list(map(job_document, found.jobs))
     hidden = backend.notes.redacted() if any(job["message"] or job["url"] for job in jobs) else ()
     return JobListing(
@@ -110,7 +110,7 @@ def list_new_outcomes(caller: Caller, backend: Backend, selection: JobSelection,
         for row in index.since(start, _MAX_NEW_OUTCOMES // len(position)):
             reached[partition] = LastEntry(max(last.epoch, row.epoch or 0), row.number)
             key, entry = latest_entry_of(CertifiedEntry(row.number, 0, 0, row.entry, b"", b"", 0, 0, 0, ()))
-            if entry is not None and entry.outcome and caller.visitor.sees_job(key) and wanted.takes(key, entry):
+            if entry is not None and entry.outcome and caller.principal.sees_job(key) and wanted.takes(key, entry):
                 jobs.append(job_document(IndexedJob(key, partition, entry, standing_miss_of(row))))
     return JobListing(jobs, len(jobs), reached)
 
@@ -133,7 +133,7 @@ def show_job(caller: Caller, backend: Backend, key: str) -> JobDetails:
         return JobDetails(job, [*notes, _NO_HISTORY])
     if any(entry["kind"] == "command" for entry in job["history"]):
         job["orders"] = _action_requests(caller, backend, key)
-    trouble = caller.visitor.shown_trouble(found.history.trouble)
+    trouble = caller.principal.shown_trouble(found.history.trouble)
     if trouble:
         notes.append(f"read directly from the certified log; job table: {trouble}")
     return JobDetails(job, notes)
@@ -279,7 +279,7 @@ def _send_command(caller: Caller, backend: Backend, op: str, key: str, wait_s: f
     return JobCommand(key=key, number=place[1], op=op, partition=partition)
 
 
-def _excuse(backend: Backend, run: Run) -> Excuse | None:
+def _excuse(backend: Backend, run: StoredRun) -> Excuse | None:
     """Return the run's excuse, or None if it has none or the notes topic cannot be read."""
     try:
         return Registry(backend.notes.of_this_site(), backend.now_ns).excuse_of(run)

@@ -46,7 +46,7 @@ from finality.features.series.destinations import DESTINATIONS, MAX_DESTINATIONS
 from finality.features.series.profile import Routing
 from finality.features.series.settings_lookup import Registry
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = ["apply_monitor", "propose_monitor", "show_terms"]
 
@@ -72,7 +72,7 @@ def show_terms(caller: Caller, backend: Backend, tenant: str, contract: str, ser
     found = next((one for one in applied if one.name == contract), None)
     if found is None:
         raise NotFound(f"there is no contract {contract[:80]!r}; run 'finality contracts list' to list them")
-    runs: list[Run] = []
+    runs: list[StoredRun] = []
     if series:
         overview = current_overview(backend)
         series_tenant(caller, overview, tenant, series)
@@ -258,7 +258,7 @@ def _require_editable(applied: list[Contract], name: str, existing: Contract | N
         raise UsageError(f"the series {name[:80]!r} has {problem}; edit the YAML, and use 'finality contracts apply'")
 
 
-def _existing_contract(applied: list[Contract], name: str, latest: Run | None) -> Contract | None:
+def _existing_contract(applied: list[Contract], name: str, latest: StoredRun | None) -> Contract | None:
     """Return the applied contract that already covers the series, or None.
 
     A second contract would either never apply or silently replace its requirements.
@@ -291,7 +291,7 @@ def _propose(
 def _without_breaks(proposal: Proposal, registry: Registry, name: str) -> Proposal:
     """Leave out the missing runs of the times in which the series or their member was paused or retired."""
 
-    def is_covered(run: Run) -> bool:
+    def is_covered(run: StoredRun) -> bool:
         slot = run.began // 10**6
         periods = registry.breaks_between(proposal.contract.tenant, name, slot, slot + 1)
         return any(period.applies_to(run.labels) for period in periods)
@@ -410,7 +410,7 @@ def _history(found: Suggestion) -> str:
     return f"In the last 30 days, it would have reported {found.flagged:,} of {runs}{missed}."
 
 
-def _past_miss(run: Run, contract: Contract) -> PastMiss:
+def _past_miss(run: StoredRun, contract: Contract) -> PastMiss:
     what = what_happened(run)
     error = error_line(run.message)
     detail = () if run.reason == "NEVER_BEGAN" else (error,) if error else what_missed(run)

@@ -108,7 +108,7 @@ def _silent_jobs(caller: Caller, site: OpenSite, silence_ns: int, prefix: str) -
     for partition in range(site.genesis.partitions):
         caller.report(f"reading partition {partition + 1} of {site.genesis.partitions}")
         found += [job for job in silent_jobs(current_state(site, partition), silence_ns) if job.key.startswith(prefix)]
-    return sorted(job for job in found if caller.visitor.sees_job(job.key))
+    return sorted(job for job in found if caller.principal.sees_job(job.key))
 
 
 def _duration_ns(text: str) -> int:

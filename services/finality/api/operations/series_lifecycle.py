@@ -289,7 +289,7 @@ class _Rename(_Plan):
         if not (tenants := self.registry.shared_with(self.tenant, self.name)):
             return
         names = ", ".join(tenants)
-        if self.caller.visitor.may("admin"):
+        if self.caller.principal.may("admin"):
             self.add(
                 f"{self.new_name} is shared with {names} instead.",
                 partial(self.editor.share, self.tenant, self.new_name, added=tenants),
@@ -309,7 +309,7 @@ class _Deletion(_Plan):
         super().__init__(caller, backend, tenant, name, reason)
         self._plan_contracts()
         if tenants := self.registry.shared_with(self.tenant, name):
-            if not caller.visitor.may("admin"):
+            if not caller.principal.may("admin"):
                 raise Forbidden("this series is shared with other tenants; ask an admin to delete or to unshare it")
             unshare = partial(self.editor.share, self.tenant, name, removed=tenants)
             self.add(f"It is no longer shared with {', '.join(tenants)}.", unshare)

@@ -61,7 +61,7 @@ def list_changes(
     found = [
         row
         for row in reversed(trail.changes(backend.notes.read(Freshness.CURRENT), now_ns))
-        if caller.sees(row.tenant) and (row.kind not in _ADMIN_KINDS or caller.visitor.may("admin"))
+        if caller.sees(row.tenant) and (row.kind not in _ADMIN_KINDS or caller.principal.may("admin"))
         if kind in ("", row.kind) and name in ("", row.name, row.subject) and tenant in ("", row.tenant)
         if by in row.by and row.at >= since_ms
     ]

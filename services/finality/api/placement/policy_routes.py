@@ -15,7 +15,7 @@ from litestar.params import JSONBody, Parameter
 
 from finality.api.backend.freshness import Freshness
 from finality.api.backend.server_backend import ServedBackend
-from finality.api.http.auth_guard import acting_for, visitor_of
+from finality.api.http.auth_guard import acting_for, authenticated_principal
 from finality.api.http.error_responses import may_answer
 from finality.api.http.options_method import with_options
 from finality.api.placement.routes import operator_of
@@ -60,7 +60,11 @@ def policy_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     @get("/policy/elastic", summary="List placement policies", responses=may_answer(), sync_to_thread=False)
     def policies(request: Ask) -> list[PolicyRow]:
         """Lists the policies of the caller's tenants."""
-        return [_row(policy, []) for key, policy in backend.notes.policies.items() if visitor_of(request).sees(key[0])]
+        return [
+            _row(policy, [])
+            for key, policy in backend.notes.policies.items()
+            if authenticated_principal(request).sees(key[0])
+        ]
 
     @post(
         "/policy/elastic",
@@ -87,7 +91,7 @@ def policy_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
             capacity = capacity_in(backend.notes.records, time.time_ns())
             warnings = admit_policies([*others, policy], contracts, capacity, [data.policy_id])
             if backend.notes.policies.get(policy.key) != policy:
-                with acting_for(visitor_of(request)):
+                with acting_for(authenticated_principal(request)):
                     POLICIES.put(
                         backend.notes.records, "/".join(policy.key), policy, time.time_ns(), via=backend.notes.write
                     )
@@ -106,7 +110,7 @@ def policy_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         operator_of(request, tenant)
         if (tenant, policy_id) not in backend.notes.policies:
             raise NotFoundException(f"tenant {tenant} has no such policy; name its tenant with ?tenant=")
-        with acting_for(visitor_of(request)):
+        with acting_for(authenticated_principal(request)):
             POLICIES.delete(backend.notes.records, f"{tenant}/{policy_id}", time.time_ns(), via=backend.notes.write)
 
     return [*with_options(policies, apply_policy), remove_policy]

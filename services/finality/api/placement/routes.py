@@ -13,7 +13,7 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.params import JSONBody, Parameter
 
 from finality.api.backend.server_backend import ServedBackend
-from finality.api.http.auth_guard import must_be, visitor_of
+from finality.api.http.auth_guard import authenticated_principal, must_be
 from finality.api.http.error_responses import may_answer
 from finality.api.http.options_method import with_options
 from finality.api.routes.jobs import Word
@@ -44,10 +44,10 @@ class QuotaReport(msgspec.Struct, kw_only=True):
 
 def operator_of(request: Ask, tenant: str) -> str:
     """The name of the caller. Raises 403 unless the caller is an operator of the tenant."""
-    must_be(visitor := visitor_of(request), "operator")
-    if not visitor.sees(tenant):
-        raise PermissionDeniedException(f"{visitor.name} does not have permission for tenant {tenant[:63]}")
-    return visitor.name
+    must_be(principal := authenticated_principal(request), "operator")
+    if not principal.sees(tenant):
+        raise PermissionDeniedException(f"{principal.name} does not have permission for tenant {tenant[:63]}")
+    return principal.name
 
 
 def placement_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
@@ -56,20 +56,20 @@ def placement_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     @get("/placements", summary="List placement decisions", responses=may_answer(), sync_to_thread=True)
     def placements(request: Ask, tenant: Word = "", limit: _Limit = 50) -> list[Placement]:
         """Lists the caller's decisions among the latest 2,000, newest first."""
-        visitor = visitor_of(request)
+        principal = authenticated_principal(request)
         found = backend.placer.recent() if backend.placer is not None else []
-        return [row for row in found if visitor.sees(row.tenant) and tenant in ("", row.tenant)][:limit]
+        return [row for row in found if principal.sees(row.tenant) and tenant in ("", row.tenant)][:limit]
 
     @get("/quotas", summary="Get quotas and their use", responses=may_answer(), sync_to_thread=False)
     def quotas(request: Ask) -> QuotaReport:
         """Returns each tenant's quota and use, and the use of each zone."""
-        visitor = visitor_of(request)
+        principal = authenticated_principal(request)
         status = status_in(backend.notes.records, time.time_ns())
         if status is None:
             return QuotaReport()
-        own = [row for row in status.quotas if visitor.sees(row.tenant)]
+        own = [row for row in status.quotas if principal.sees(row.tenant)]
         found = QuotaReport(at=status.at, advise=status.advise, trouble=status.trouble, quotas=own)
-        if visitor.tenants is None:
+        if principal.tenants is None:
             found.zones = status.zones
             found.fragmentation = status.fragmentation
             found.rebalancings = status.rebalancings
@@ -90,7 +90,7 @@ def _claim_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     @get("/claims", summary="List claims", responses=may_answer(404), sync_to_thread=True)
     def claims(request: Ask) -> list[ClaimGranted]:
         """Lists the caller's first 1,000 current claims, ordered by tenant and ID."""
-        return ask("/claims/list", {"tenants": visitor_of(request).tenants}, list[ClaimGranted])
+        return ask("/claims/list", {"tenants": authenticated_principal(request).tenants}, list[ClaimGranted])
 
     @post(
         "/claims",

@@ -20,7 +20,7 @@ from litestar.openapi.datastructures import ResponseSpec
 from litestar.params import JSONBody, Parameter
 
 from finality.api.backend.server_backend import ServedBackend
-from finality.api.http.auth_guard import still_counts, visitor_of
+from finality.api.http.auth_guard import authenticated_principal, still_counts
 from finality.api.http.error_responses import may_answer
 from finality.api.rollouts.signed_bundles import Bundle, SignedBundles
 from finality.core.errors import Retry
@@ -66,7 +66,7 @@ def opa_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     def require_access(request: Ask, tenant: str) -> SignedBundles:
         if bundles is None:
             raise NotFoundException("bundles are turned off; set api.bundle_key_file")
-        if not visitor_of(request).sees(tenant):
+        if not authenticated_principal(request).sees(tenant):
             raise NotFoundException("no tenant that you can see has this name")
         return bundles
 
@@ -108,7 +108,7 @@ def opa_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         """Takes a status update from OPA, whose bundle must be named `finality`."""
         require_access(request, tenant)
         if "finality" in data.bundles and data.labels.get("id"):
-            _acknowledge(backend, _consumer(tenant, visitor_of(request).name, data))
+            _acknowledge(backend, _consumer(tenant, authenticated_principal(request).name, data))
 
     return [opa_bundle, opa_status]
 

@@ -13,7 +13,7 @@ from litestar.params import JSONBody, Parameter
 
 from finality.api.backend.server_backend import ServedBackend
 from finality.api.documents import ActionRow, ApprovalAsked, Job, OrderRow, RerunAsked
-from finality.api.http.auth_guard import caller_of, must_be, visitor_of
+from finality.api.http.auth_guard import authenticated_principal, caller_of, must_be
 from finality.api.http.error_responses import may_answer
 from finality.api.http.job_responses import job_of, order_of
 from finality.api.operations.actions import decide_action_request, find_action_requests
@@ -39,18 +39,18 @@ def rerun_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     def actions(request: Ask) -> list[ActionRow]:
         """Lists the actions that the executor has loaded."""
         known = backend.notes.actions
-        visitor = visitor_of(request)
+        principal = authenticated_principal(request)
         return [
             ActionRow(tenant=tenant, name=name, needs_approval=bool(action.approval_s))
             for tenant, own in sorted(known.tenants.items() if known else ())
-            if visitor.sees(tenant)
+            if principal.sees(tenant)
             for name, action in sorted(own.items())
         ]
 
     @get("/jobs/{key:str}/reruns", summary="List a job's reruns", responses=may_answer(404), sync_to_thread=True)
     def reruns(request: Ask, key: Key) -> list[Job]:
         """Lists the jobs that count as later attempts of this one, oldest first."""
-        job, row = visible_job(backend, visitor_of(request), key)
+        job, row = visible_job(backend, authenticated_principal(request), key)
         return [job_of(found) for found in _reruns(backend, job, row)]
 
     @post(
@@ -64,7 +64,7 @@ def rerun_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         """Requests an action for a finished job, and returns when that is certified. Requires the operator role."""
         caller = caller_of(request)
         caller.require_role("operator")
-        job, _ = visible_job(backend, caller.visitor, key)
+        job, _ = visible_job(backend, caller.principal, key)
         request_rerun(caller, backend, job, data.action, wait_s=_RERUN_WAIT_S)
 
     return [actions, reruns, rerun]
@@ -89,10 +89,10 @@ def approval_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         request: Ask, ident: Annotated[str, Parameter(max_length=200)], data: JSONBody[ApprovalAsked]
     ) -> OrderRow:
         """Records the caller's decision, on which the executor then acts. Requires the operator role."""
-        visitor = visitor_of(request)
-        must_be(visitor, "operator")
+        principal = authenticated_principal(request)
+        must_be(principal, "operator")
         done = order_in(backend.notes.records, ident, time.time_ns())
-        if done is None or done.approval is None or not visitor.sees(done.tenant):
+        if done is None or done.approval is None or not principal.sees(done.tenant):
             raise NotFoundException("no action request with this ID needs approval")
         decide_action_request(caller_of(request), backend, ident, data.decision == "approved", data.comment)
         return order_of(ident, order_in(backend.notes.records, ident, time.time_ns()) or done)

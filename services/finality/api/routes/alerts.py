@@ -73,7 +73,7 @@ def _silence_routes(backend: Backend) -> tuple[HTTPRouteHandler, HTTPRouteHandle
         caller = caller_of(request)
         caller.require_role("operator")
         if not caller.sees(data.tenant):
-            name = caller.visitor.name
+            name = caller.principal.name
             raise PermissionDeniedException(f"{name} does not have permission to silence tenant {data.tenant}")
         stored = operations.create_silence(caller, backend, _silence(data, backend.now_ms()))
         return _silence_row(backend, stored.id, stored.silence)

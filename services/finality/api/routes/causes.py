@@ -10,7 +10,7 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
 from finality.api.backend.server_backend import ServedBackend
-from finality.api.http.auth_guard import caller_of, visitor_of
+from finality.api.http.auth_guard import authenticated_principal, caller_of
 from finality.api.http.error_responses import may_answer
 from finality.api.http.timestamps import moment
 from finality.api.operations.analyses import explain_run, find_causes
@@ -18,7 +18,7 @@ from finality.api.routes.job import Key, require_current, visible_job
 from finality.api.routes.jobs import InSeries, Since, Until, Word
 from finality.clock import NS_PER_MS
 from finality.features.causes.documents import CauseReport, Explanation
-from finality.features.causes.run_timestamps import MOST_THRESHOLD_MS, THRESHOLD
+from finality.features.causes.run_timestamps import MAX_THRESHOLD_MS, THRESHOLD
 from finality.index.job_query import JobQuery
 
 __all__ = ["cause_routes"]
@@ -26,7 +26,7 @@ __all__ = ["cause_routes"]
 Ask = Request[Any, Any, Any]
 Threshold = Annotated[
     int,
-    Parameter(description="A longer wait, in milliseconds, counts as scheduling drift.", ge=0, le=MOST_THRESHOLD_MS),
+    Parameter(description="A longer wait, in milliseconds, counts as scheduling drift.", ge=0, le=MAX_THRESHOLD_MS),
 ]
 By = Annotated[
     str, Parameter(description="The label of the heat map. By default, that of the top cause.", max_length=128)
@@ -57,7 +57,7 @@ def cause_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     @get("/jobs/{key:str}/explanation", summary="Explain a job", responses=may_answer(404), sync_to_thread=True)
     def explanation(request: Ask, key: Key, drift_threshold_ms: Threshold = THRESHOLD // NS_PER_MS) -> Explanation:
         """Returns the graph of what led to a job's outcome, with its critical path and any scheduling drift."""
-        job, _ = visible_job(backend, visitor_of(request), key)
+        job, _ = visible_job(backend, authenticated_principal(request), key)
         return explain_run(caller_of(request), backend, job, drift_threshold_ms * NS_PER_MS)
 
     return [list_causes, explanation]

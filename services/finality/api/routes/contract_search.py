@@ -14,7 +14,7 @@ from litestar.params import Parameter
 
 from finality.api.backend.server_backend import ServedBackend
 from finality.api.documents import ExpectedRuns
-from finality.api.http.auth_guard import visitor_of
+from finality.api.http.auth_guard import authenticated_principal
 from finality.api.http.contract_responses import ObjectiveCache, expected_runs_of
 from finality.api.http.error_responses import may_answer
 from finality.api.http.limits import PAGE
@@ -71,10 +71,10 @@ def contract_search_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]
         cursor: _Cursor = None,
     ) -> ContractPage:
         """Lists one page of the applied contracts by name, with their schedules and error budgets."""
-        visitor = visitor_of(request)
+        principal = authenticated_principal(request)
         words = set(text.casefold().split())
         first = int(cursor or 0)
-        visible = [row.contract for row in backend.contracts.applied() if visitor.sees(row.contract.tenant)]
+        visible = [row.contract for row in backend.contracts.applied() if principal.sees(row.contract.tenant)]
         found = [one for one in visible if tenant in ("", one.tenant) and name in ("", one.name) and _has(one, words)]
         found.sort(key=lambda one: (one.name not in words, one.name, one.tenant))
         selected = _last_selected(backend)

@@ -16,7 +16,7 @@ from litestar.params import JSONBody, QueryParameter
 from finality.api.analysis.contract_checks import check_contracts, fault_row
 from finality.api.analysis.dry_runs import on_events, on_history, sound_contract
 from finality.api.backend.server_backend import ServedBackend
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.documents import (
     CheckedContract,
     ContractRow,
@@ -24,7 +24,7 @@ from finality.api.documents import (
     Rehearsal,
     RehearsalAsked,
 )
-from finality.api.http.auth_guard import caller_of, must_be, visitor_of
+from finality.api.http.auth_guard import authenticated_principal, caller_of, must_be
 from finality.api.http.error_responses import may_answer
 from finality.api.http.limits import EVENTS_BODY
 from finality.api.http.options_method import with_options
@@ -68,12 +68,12 @@ def contract_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     @put("/contracts", summary="Apply a contract", responses=may_answer(403, 413), sync_to_thread=True)
     def apply(request: Request[Any, Any, Any], data: JSONBody[ContractText]) -> ContractRow:
         """Applies a new version of a contract to jobs that start from now on. Requires the operator role."""
-        visitor = visitor_of(request)
-        must_be(visitor, "operator")
+        principal = authenticated_principal(request)
+        must_be(principal, "operator")
         contract = sound_contract(*load_contract(data.text, _NAME, tenant_of=backend.settings.kubernetes.tenant_of))
-        if not visitor.sees(contract.tenant):
+        if not principal.sees(contract.tenant):
             raise PermissionDeniedException(
-                f"{visitor.name} does not have permission to apply contracts for tenant {contract.tenant}"
+                f"{principal.name} does not have permission to apply contracts for tenant {contract.tenant}"
             )
         warnings: list[Fault] = []
         (stored,) = store_contracts(caller_of(request), backend, [contract], warnings.append)
@@ -108,8 +108,8 @@ def _row(applied: Applied, warnings: Sequence[Fault] = ()) -> ContractRow:
 def _dry_run_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """Return the routes for dry runs and suggestions. The work is done in a worker process."""
 
-    def applied(visitor: Visitor) -> list[Contract]:
-        return [row.contract for row in backend.contracts.applied() if visitor.sees(row.contract.tenant)]
+    def applied(principal: Principal) -> list[Contract]:
+        return [row.contract for row in backend.contracts.applied() if principal.sees(row.contract.tenant)]
 
     @post(
         "/contracts/dry-run",
@@ -123,20 +123,20 @@ def _dry_run_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         """Evaluates the given contracts on recorded events, or on the stored runs of a period. Applies nothing."""
         if (data.events is None) != bool(data.history):
             raise UsageError("specify either 'events' or 'history', such as \"history\": \"30d\"")
-        visitor = visitor_of(request)
+        principal = authenticated_principal(request)
         if data.events is None:
             call = partial(
                 on_history,
                 data,
                 backend.settings.kubernetes.tenant_of,
-                visitor,
+                principal,
                 backend.runs.index,
-                applied(visitor),
+                applied(principal),
                 backend.runs.has_ticks(),
             )
         else:
             call = partial(on_events, data, backend.settings.kubernetes.tenant_of, backend.rules)
-        return backend.analyses.run(visitor.tenants, call)
+        return backend.analyses.run(principal.tenants, call)
 
     @get("/contracts/suggestions", summary="Suggest contracts", responses=may_answer(), sync_to_thread=True)
     def suggestions(

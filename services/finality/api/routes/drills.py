@@ -15,7 +15,7 @@ from litestar.params import FromPath
 
 from finality.api.backend.server_backend import ServedBackend
 from finality.api.documents import DrillRow
-from finality.api.http.auth_guard import visitor_of
+from finality.api.http.auth_guard import authenticated_principal
 from finality.api.http.error_responses import may_answer
 from finality.api.http.timestamps import time_of_ms
 
@@ -37,7 +37,7 @@ def drill_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     @get("/drills", summary="List drills", responses=may_answer(), sync_to_thread=True)
     def drills(request: Ask) -> list[DrillRow]:
         """Lists the failover drills whose reports are stored on this machine, newest first."""
-        sees_all = visitor_of(request).tenants is None
+        sees_all = authenticated_principal(request).tenants is None
         return [_drill(row, sees_all) for row in reversed(backend.drills())]
 
     @get(
@@ -49,7 +49,7 @@ def drill_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     )
     def drill_report(request: Ask, drill: FromPath[str]) -> Response[bytes]:
         """Returns a drill's report as an HTML page. Requires access to all tenants."""
-        if visitor_of(request).tenants is not None:
+        if authenticated_principal(request).tenants is not None:
             raise PermissionDeniedException(
                 "the report contains jobs of all tenants, so it requires a token for all tenants"
             )

@@ -15,7 +15,7 @@ from litestar.response import Stream
 
 from finality.api.backend.server_backend import ServedBackend
 from finality.api.documents import Job
-from finality.api.http.auth_guard import visitor_of
+from finality.api.http.auth_guard import authenticated_principal
 from finality.api.http.error_responses import may_answer
 from finality.api.http.job_responses import job_of
 from finality.api.http.limits import EXPORT_S, EXPORTS
@@ -52,7 +52,7 @@ def export_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     def export(
         request: _Request, query: JobQuery, shape: Callable[[Iterable[Job]], bytes], head: bytes, kind: str, name: str
     ) -> Stream:
-        tenants = visitor_of(request).tenants
+        tenants = authenticated_principal(request).tenants
         if not free.acquire(tenants):
             raise TooManyRequestsException("too many exports are in progress; retry later", headers=_WAIT)
         body = parts(tenants, query, shape)

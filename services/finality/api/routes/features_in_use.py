@@ -11,7 +11,7 @@ from litestar import Request, get
 from litestar.handlers import HTTPRouteHandler
 
 from finality.api.backend.server_backend import ServedBackend
-from finality.api.http.auth_guard import visitor_of
+from finality.api.http.auth_guard import authenticated_principal
 from finality.api.http.error_responses import may_answer
 
 __all__ = ["navigation_routes"]
@@ -31,14 +31,14 @@ def navigation_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
 
         It adds `settings` for operators, and `tenants` for a caller who sees several.
         """
-        visitor = visitor_of(request)
+        principal = authenticated_principal(request)
         used = {
             "fleets": backend.settings.fleets or backend.notes.fleets,
             "nodes": backend.notes.nodes or backend.notes.interventions,
             "placement": backend.placer is not None,
             "drills": has_drills(int(time.monotonic() // 60)),
-            "settings": visitor.may("operator"),
-            "tenants": len(backend.runs.index.tenants() if visitor.tenants is None else visitor.tenants) > 1,
+            "settings": principal.may("operator"),
+            "tenants": len(backend.runs.index.tenants() if principal.tenants is None else principal.tenants) > 1,
         }
         return [name for name, is_used in used.items() if is_used]
 

@@ -10,7 +10,7 @@ from litestar import Request, get
 from litestar.handlers import HTTPRouteHandler
 
 from finality.api.backend.server_backend import ServedBackend
-from finality.api.http.auth_guard import visitor_of
+from finality.api.http.auth_guard import authenticated_principal
 from finality.api.http.error_responses import may_answer
 from finality.api.routes.jobs import InSeries, Word
 from finality.api.routes.series import Name
@@ -34,7 +34,7 @@ def forecast_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     kept_until = 0.0
 
     def contracts() -> list[Contract]:
-        return [row.contract for row in backend.contracts.applied(patience_s=_CONTRACTS_WAIT_S)]
+        return [row.contract for row in backend.contracts.applied(timeout_s=_CONTRACTS_WAIT_S)]
 
     def every_risk() -> list[AtRisk]:
         nonlocal kept, kept_until
@@ -50,8 +50,8 @@ def forecast_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     @get("/at-risk", summary="List jobs at risk", responses=may_answer(), sync_to_thread=True)
     def at_risk(request: Ask, tenant: Word = "", series: InSeries = "") -> list[AtRisk]:
         """Lists the open jobs that are unlikely to meet their contract in time, those that are due first."""
-        visitor = visitor_of(request)
-        seen = [risk for risk in every_risk() if visitor.sees(risk.tenant)]
+        principal = authenticated_principal(request)
+        seen = [risk for risk in every_risk() if principal.sees(risk.tenant)]
         return [risk for risk in seen if tenant in ("", risk.tenant) and series in ("", risk.series)]
 
     @get(
@@ -59,7 +59,7 @@ def forecast_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     )
     def dependencies(request: Ask, tenant: Name, name: Name) -> Dependencies:
         """Returns the series upstream and downstream of one series, and which of them a failure endangers."""
-        own = [one for one in contracts() if one.tenant == tenant and visitor_of(request).sees(tenant)]
+        own = [one for one in contracts() if one.tenant == tenant and authenticated_principal(request).sees(tenant)]
         if not any(one.terms for one in own):
             return Dependencies(series=[], dependencies=[], truncated=False)
         late = {risk.series for risk in every_risk() if risk.tenant == tenant}

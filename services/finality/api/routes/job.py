@@ -14,9 +14,9 @@ from litestar.params import Parameter
 
 from finality.api.backend.freshness import Freshness
 from finality.api.backend.server_backend import ServedBackend
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.documents import ContractState, HistoryEntry, OrderRow, Verdict
-from finality.api.http.auth_guard import caller_of, visitor_of
+from finality.api.http.auth_guard import authenticated_principal, caller_of
 from finality.api.http.error_responses import may_answer
 from finality.api.http.job_key_routing import readings_of
 from finality.api.http.job_responses import (
@@ -55,13 +55,13 @@ Key = Annotated[
 Ask = Request[Any, Any, Any]
 
 
-def visible_job(backend: ServedBackend, visitor: Visitor, segment: str) -> tuple[str, Row]:
+def visible_job(backend: ServedBackend, principal: Principal, segment: str) -> tuple[str, Row]:
     """Return the job that a path segment names. Raises 404 both for an unknown job and for another tenant's.
 
     While the index is catching up, it raises 503 instead.
     """
     catching_up = backend.runs.index.catching_up  # Read it first, because the index may catch up during the lookup.
-    caller = Caller(visitor)
+    caller = Caller(principal)
     for key in readings_of(segment):
         with suppress(UsageError):  # This interpretation is not a valid key, or it is another tenant's.
             found = find_run(caller, backend, key, Freshness.RECENT)
@@ -97,7 +97,7 @@ def job_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     )
     def contract_state(request: Ask, key: Key) -> ContractState:
         """Returns a job's requirements, actual values, unmet requirements and proof."""
-        job, row = visible_job(backend, visitor_of(request), key)
+        job, row = visible_job(backend, authenticated_principal(request), key)
         if row.chain is not None:
             return _with_notes(backend, row, state_of(row.entry, proof_of_row(row, backend.site), row.inherited))
         require_current(backend.runs.index.catching_up)  # It may still find the proof.
@@ -113,7 +113,7 @@ def job_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     @get("/jobs/{key:str}/history", summary="Get a job's history", responses=may_answer(404), sync_to_thread=True)
     def history(request: Ask, key: Key) -> list[HistoryEntry]:
         """Lists all certified entries of a job, oldest first."""
-        job, row = visible_job(backend, visitor_of(request), key)
+        job, row = visible_job(backend, authenticated_principal(request), key)
         return [history_entry(one) for one in backend.runs.history(job, row.partition).entries]
 
     @get(
@@ -121,7 +121,7 @@ def job_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     )
     def orders(request: Ask, key: Key) -> list[OrderRow]:
         """Lists a job's action requests from the last 30 days, newest first."""
-        job, _ = visible_job(backend, visitor_of(request), key)
+        job, _ = visible_job(backend, authenticated_principal(request), key)
         return [order_of(*found) for found in find_action_requests(caller_of(request), backend, job)]
 
     @post(
@@ -133,8 +133,8 @@ def job_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     )
     def verify(request: Ask, key: Key) -> Verdict:
         """Checks the retained log of the job's partition, and recomputes it as far as its input is retained."""
-        _, row = visible_job(backend, visitor_of(request), key)
-        if not folding.acquire(tenants := visitor_of(request).tenants):
+        _, row = visible_job(backend, authenticated_principal(request), key)
+        if not folding.acquire(tenants := authenticated_principal(request).tenants):
             raise TooManyRequestsException("another partition is being verified; retry later", headers=_WAIT)
         try:
             found = backend.verify(row.partition)
@@ -150,7 +150,7 @@ def job_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     )
     def notifications(request: Ask, key: Key) -> JobNotifications:
         """Returns who was notified of a miss and when, or why not."""
-        job, _ = visible_job(backend, visitor_of(request), key)
+        job, _ = visible_job(backend, authenticated_principal(request), key)
         return explain_notifications(caller_of(request), backend, job, freshness=Freshness.RECENT)
 
     return [contract_state, history, orders, verify, notifications]

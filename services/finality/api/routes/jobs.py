@@ -12,12 +12,12 @@ from litestar.openapi.spec import OpenAPIType, Schema
 from litestar.params import Parameter, SkipValidation
 
 from finality.api.backend.server_backend import ServedBackend
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.documents import JobPage
-from finality.api.http.auth_guard import visitor_of
+from finality.api.http.auth_guard import authenticated_principal
 from finality.api.http.error_responses import may_answer
 from finality.api.http.job_responses import job_with_excuse
-from finality.api.http.limits import PAGE, PAGE_MOST
+from finality.api.http.limits import MAX_PAGE_SIZE, PAGE
 from finality.api.http.timestamps import moment
 from finality.core.errors import UsageError
 from finality.index.job_query import CURSOR, JobQuery, decode_cursor, encode_cursor, text_of
@@ -83,7 +83,7 @@ Ask = Request[Any, Any, Any]
 
 
 def query_of(
-    visitor: Visitor,
+    principal: Principal,
     tenant: str,
     source: str,
     contract: str,
@@ -95,7 +95,9 @@ def query_of(
 ) -> JobQuery:
     """Build the index query from a request's filters, limited to the caller's tenants."""
     times = moment("since", since), moment("until", until)
-    return JobQuery(visitor.tenants, tenant, source, contract, outcome, owing, *times, text_of(text), searchable(text))
+    return JobQuery(
+        principal.tenants, tenant, source, contract, outcome, owing, *times, text_of(text), searchable(text)
+    )
 
 
 def job_filters(
@@ -120,7 +122,7 @@ def job_filters(
     for one in labels:
         if "=" not in one:
             raise UsageError(f"label: {one[:40]!r} has no value; write it as name=value, such as team=billing")
-    query = query_of(visitor_of(request), tenant, source, contract, outcome, owing, since, until, text)
+    query = query_of(authenticated_principal(request), tenant, source, contract, outcome, owing, since, until, text)
     return query._replace(series=series, labels=labels, parent=parent, ungrouped=ungrouped, unmet=unmet, order=order)
 
 
@@ -139,7 +141,7 @@ def jobs_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     @get("/jobs", summary="List jobs", responses=may_answer(), dependencies=FILTERS, sync_to_thread=True)
     def list_jobs(
         filters: Filters,
-        limit: Annotated[int, Parameter(ge=1, le=PAGE_MOST)] = PAGE,
+        limit: Annotated[int, Parameter(ge=1, le=MAX_PAGE_SIZE)] = PAGE,
         cursor: Annotated[
             str | None, Parameter(description="The value of 'next' from the previous page.", pattern=CURSOR)
         ] = None,

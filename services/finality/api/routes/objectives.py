@@ -16,7 +16,7 @@ from litestar.params import QueryParameter
 from litestar.response import Stream
 
 from finality.api.backend.server_backend import ServedBackend
-from finality.api.http.auth_guard import caller_of, visitor_of
+from finality.api.http.auth_guard import authenticated_principal, caller_of
 from finality.api.http.contract_responses import ObjectiveCache
 from finality.api.http.error_responses import may_answer
 from finality.api.http.limits import EXPORT_S, EXPORTS
@@ -45,9 +45,9 @@ def objective_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     @get("/objectives", summary="List objectives", responses=may_answer(), sync_to_thread=True)
     def objectives(request: Ask) -> list[ObjectiveStatus]:
         """Lists the error budget and the burn rates of each contract that has an objective."""
-        visitor = visitor_of(request)
+        principal = authenticated_principal(request)
         require_current(backend.runs.index.catching_up)
-        contracts = [row.contract for row in backend.contracts.applied() if visitor.sees(row.contract.tenant)]
+        contracts = [row.contract for row in backend.contracts.applied() if principal.sees(row.contract.tenant)]
         return [cache.status(contract) for contract in contracts if contract.objective is not None]
 
     described = ResponseSpec(ComplianceReport, generate_examples=False, description="The report in the chosen format.")
@@ -62,7 +62,7 @@ def objective_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         kind: Chosen = "json",
     ) -> Stream:
         """Reports how each contract fared in a period, by default the last 30 days and at most 400."""
-        visitor = visitor_of(request)
+        principal = authenticated_principal(request)
         span = period_of(moment("since", since), moment("until", until), time.time_ns())
         require_current(backend.runs.index.catching_up)
         history = backend.contracts.history()
@@ -74,9 +74,9 @@ def objective_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
                 ) as write:
                     yield from write(kind, backend.settings.alerts.link)
             finally:
-                free.release(visitor.tenants)
+                free.release(principal.tenants)
 
-        if not free.acquire(visitor.tenants):
+        if not free.acquire(principal.tenants):
             raise TooManyRequestsException(
                 "too many reports are in progress; retry later", headers={"Retry-After": "10"}
             )

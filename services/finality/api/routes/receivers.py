@@ -13,7 +13,7 @@ from litestar.params import JSONBody
 from msgspec.structs import replace
 
 from finality.api.access.authenticator import Gate
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.documents.settings import (
     LastDelivery,
     ReceiverAnswer,
@@ -22,7 +22,7 @@ from finality.api.documents.settings import (
     ReceiverTestRequest,
     ReceiverTestResult,
 )
-from finality.api.http.auth_guard import acting_for, doorkeeper, must_be, visitor_of
+from finality.api.http.auth_guard import acting_for, authenticated_principal, doorkeeper, must_be
 from finality.api.http.error_responses import may_answer
 from finality.api.http.tenant_concurrency_limit import SharedSlots
 from finality.api.http.timestamps import time_of_ms
@@ -46,53 +46,53 @@ def receiver_routes(gate: Gate, options: Callable[[], AlertOptions]) -> Router:
     @get("/", summary="List receivers", responses=may_answer(403), sync_to_thread=True)
     def list_receivers(request: _Request) -> ReceiverList:
         """Lists the receivers to which the caller's tenants can route alerts. Requires the operator role."""
-        must_be(visitor_of(request), "operator")
-        return _listing(gate, options(), visitor_of(request))
+        must_be(authenticated_principal(request), "operator")
+        return _listing(gate, options(), authenticated_principal(request))
 
     @post("/test", summary="Test a receiver", responses=may_answer(403, 404, 413), status_code=200, sync_to_thread=True)
     def test_receiver(request: _Request, data: JSONBody[ReceiverTestRequest]) -> ReceiverTestResult:
         """Sends a test alert and resolves it, at most once a minute. Requires the admin role."""
-        visitor = visitor_of(request)
+        principal = authenticated_principal(request)
         current = options()
-        must_be(visitor, "admin")
+        must_be(principal, "admin")
         try:
-            require_testable(current, data.receiver, visitor.tenants)
+            require_testable(current, data.receiver, principal.tenants)
         except UsageError as error:
             raise NotFoundException(str(error)) from None
-        known = routable(current, visitor.tenants)
+        known = routable(current, principal.tenants)
         if not data.receiver:
             raise NotFoundException(f"no receiver is named; use one of {', '.join(known)}")
-        own = visitor.tenants
+        own = principal.tenants
         tenant = "" if own is None else min(own.intersection(known[data.receiver].tenants or own))
-        if not free.acquire(visitor.tenants):
+        if not free.acquire(principal.tenants):
             raise TooManyRequestsException("too many tests are in progress; retry later", headers={"Retry-After": "10"})
         try:
             with starting:
-                test = _start(gate, tenant, data.receiver, visitor)
+                test = _start(gate, tenant, data.receiver, principal)
             answers = _send(current, data.receiver)
         finally:
-            free.release(visitor.tenants)
-        _store(gate, replace(test, accepted=all(answer.is_taken for answer in answers)), visitor)
+            free.release(principal.tenants)
+        _store(gate, replace(test, accepted=all(answer.is_taken for answer in answers)), principal)
         return ReceiverTestResult(answers)
 
     return Router("/api/v1/receivers", route_handlers=[list_receivers, test_receiver], guards=[doorkeeper(gate)])
 
 
-def _listing(gate: Gate, options: AlertOptions, visitor: Visitor) -> ReceiverList:
-    deliveries = deliveries_of(gate.notes.records, visitor.sees, gate.now())
+def _listing(gate: Gate, options: AlertOptions, principal: Principal) -> ReceiverList:
+    deliveries = deliveries_of(gate.notes.records, principal.sees, gate.now())
     tests = {
         test.receiver: LastDelivery(time_of_ms(test.at), test.accepted)
         for test in sorted(RECEIVER_TESTS.all(gate.notes.records, gate.now()).values(), key=lambda test: test.at)
-        if test.accepted is not None and visitor.sees(test.tenant)
+        if test.accepted is not None and principal.sees(test.tenant)
     }
     rows = []
-    for name, receiver in routable(options, visitor.tenants).items():
-        is_own = all(map(visitor.sees, receiver.tenants or ("",)))
+    for name, receiver in routable(options, principal.tenants).items():
+        is_own = all(map(principal.sees, receiver.tenants or ("",)))
         last = deliveries.last.get(name)
         row = ReceiverRow(
             name=name,
             kind=receiver.kind,
-            tenants=list(filter(visitor.sees, receiver.tenants)),
+            tenants=list(filter(principal.sees, receiver.tenants)),
             contracts=list(receiver.contracts) if is_own or not receiver.contracts else None,
             owners=list(receiver.owners) if is_own or not receiver.owners else None,
             labels=receiver.labels if is_own or not receiver.labels else None,
@@ -106,13 +106,13 @@ def _listing(gate: Gate, options: AlertOptions, visitor: Visitor) -> ReceiverLis
         f"@{entry}" if receiver.kind == "email" else entry
         for receiver in options.receivers.values()
         for tenant, entries in receiver.allow.items()
-        if visitor.sees(tenant)
+        if principal.sees(tenant)
         for entry in entries
     }
     return ReceiverList(rows, sorted(allowed))
 
 
-def _start(gate: Gate, tenant: str, name: str, visitor: Visitor) -> ReceiverTest:
+def _start(gate: Gate, tenant: str, name: str, principal: Principal) -> ReceiverTest:
     """Record the start of a receiver test, or raise 429 if the last one was less than a minute ago.
 
     The test is stored before it is sent, so that it is audited and other API processes apply the limit too.
@@ -123,14 +123,14 @@ def _start(gate: Gate, tenant: str, name: str, visitor: Visitor) -> ReceiverTest
         raise TooManyRequestsException(
             f"receiver {name} can be tested once a minute; retry in {wait_s} s", headers={"Retry-After": str(wait_s)}
         )
-    _store(gate, test, visitor)
+    _store(gate, test, principal)
     return test
 
 
-def _store(gate: Gate, test: ReceiverTest, visitor: Visitor) -> None:
+def _store(gate: Gate, test: ReceiverTest, principal: Principal) -> None:
     ident = f"{test.tenant}/{test.receiver}"
-    with acting_for(visitor):
-        RECEIVER_TESTS.put(gate.notes.records, ident, test, gate.now(), via=gate.say)
+    with acting_for(principal):
+        RECEIVER_TESTS.put(gate.notes.records, ident, test, gate.now(), via=gate.put_note)
 
 
 def _send(options: AlertOptions, name: str) -> list[ReceiverAnswer]:

@@ -12,7 +12,7 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.params import QueryParameter
 
 from finality.api.backend.server_backend import ServedBackend
-from finality.api.http.auth_guard import caller_of, visitor_of
+from finality.api.http.auth_guard import authenticated_principal, caller_of
 from finality.api.http.error_responses import may_answer
 from finality.api.operations.run_output import show_output
 from finality.api.routes.job import Ask, Key, visible_job
@@ -40,7 +40,7 @@ def output_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     )
     def download_output(request: Ask, key: Key, attempt: _Attempt = 0) -> Response[str]:
         """Returns the stored output as a text file, or 404 if there is none."""
-        job, _ = visible_job(backend, visitor_of(request), key)
+        job, _ = visible_job(backend, authenticated_principal(request), key)
         output = show_output(caller_of(request), backend, job, attempt)
         if output.state != "stored":
             raise NotFoundException(_ABSENT[output.state])

@@ -11,9 +11,9 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
 from finality.api.backend.server_backend import ServedBackend
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.documents import AchievedRow, Achievement, DecisionRow, FleetRow, RuleRow
-from finality.api.http.auth_guard import visitor_of
+from finality.api.http.auth_guard import authenticated_principal
 from finality.api.http.error_responses import may_answer
 from finality.api.http.timestamps import moment, time_of, time_of_ms
 from finality.api.routes.jobs import Word
@@ -24,7 +24,7 @@ from finality.index.read_index import JobKind
 __all__ = ["scaling_routes"]
 
 Ask = Request[Any, Any, Any]
-_MOST = 500
+_MAX_DECISIONS = 500
 _WINDOW = "^([1-9][0-9]{0,2}[sm]|[1-9][0-9]?h|1[0-5][0-9]h|[1-7]d)$"
 Window = Annotated[
     str, Parameter(description="Length of the window in log time, such as 2m. The maximum is 7d.", pattern=_WINDOW)
@@ -48,12 +48,12 @@ def scaling_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         """Counts the jobs that met their contract among those that ended or were due. All sites agree on it."""
         until = _until(backend, moment("at", at))
         found = backend.runs.index.achieved(until - _seconds(window), until)
-        visitor = visitor_of(request)
+        principal = authenticated_principal(request)
         wanted = JobKind(tenant, source, contract)
         rows = [
             _row(kind, row)
             for kind, row in sorted(found.items())
-            if visitor.sees(kind.tenant) and all(ask in ("", has) for ask, has in zip(wanted, kind, strict=True))
+            if principal.sees(kind.tenant) and all(ask in ("", has) for ask, has in zip(wanted, kind, strict=True))
         ]
         total = Achieved(sum(row.met for row in rows), sum(row.missed for row in rows))
         return Achievement(
@@ -68,18 +68,18 @@ def scaling_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     @get("/fleets", summary="List fleets", responses=may_answer(), sync_to_thread=False)
     def fleets(request: Ask) -> list[FleetRow]:
         """Lists the autoscaled fleets and their current state."""
-        visitor = visitor_of(request)
+        principal = authenticated_principal(request)
         return [
             FleetRow(name=name, workers=row.size, mode=row.mode, since=time_of_ms(row.at), advised=row.advised)
             for name, row in sorted(backend.notes.fleets.items())
-            if _sees(backend, visitor, name)
+            if _sees(backend, principal, name)
         ]
 
     @get("/decisions", summary="List scaling decisions", responses=may_answer(), sync_to_thread=False)
     def decisions(request: Ask, fleet: Word = "") -> list[DecisionRow]:
         """Lists the latest 500 scaling decisions from the last seven days."""
-        visitor = visitor_of(request)
-        rows = [row for row in backend.notes.decisions if fleet in ("", row[0]) and _sees(backend, visitor, row[0])]
+        principal = authenticated_principal(request)
+        rows = [row for row in backend.notes.decisions if fleet in ("", row[0]) and _sees(backend, principal, row[0])]
         return [
             DecisionRow(
                 fleet=name,
@@ -87,7 +87,7 @@ def scaling_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
                 rules=[RuleRow(name=rule.name, says=rule.says, why=rule.why) for rule in row.rules],
                 **{field: getattr(row, field) for field in row.__struct_fields__ if field != "rules"},
             )
-            for name, at, row in rows[:_MOST]
+            for name, at, row in rows[:_MAX_DECISIONS]
         ]
 
     return [achievement, fleets, decisions]
@@ -115,12 +115,12 @@ def _row(kind: JobKind, found: Achieved) -> AchievedRow:
     )
 
 
-def _sees(backend: ServedBackend, visitor: Visitor, name: str) -> bool:
+def _sees(backend: ServedBackend, principal: Principal, name: str) -> bool:
     """Whether the caller may see a fleet.
 
     That needs access to all of its tenants, because it reveals data about all its jobs.
     """
-    if visitor.tenants is None:
+    if principal.tenants is None:
         return True
     options = backend.settings.fleets.get(name.rpartition("/")[2])
-    return options is not None and bool(options.tenants) and all(map(visitor.sees, options.tenants))
+    return options is not None and bool(options.tenants) and all(map(principal.sees, options.tenants))

@@ -15,10 +15,10 @@ from litestar.params import Parameter
 
 from finality.api.backend.server_backend import ServedBackend
 from finality.api.documents import SeriesAction, SeriesDay, SeriesDetail, SeriesPage
-from finality.api.http.auth_guard import caller_of, visitor_of
+from finality.api.http.auth_guard import authenticated_principal, caller_of
 from finality.api.http.error_responses import may_answer
 from finality.api.http.job_responses import order_of
-from finality.api.http.limits import PAGE, SERIES_MOST
+from finality.api.http.limits import MAX_SERIES_PAGE, PAGE
 from finality.api.http.recent_slots import recent_slots
 from finality.api.http.series_responses import limits_of, member_of_row, series_of
 from finality.api.operations import series as operations
@@ -60,7 +60,7 @@ def series_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         tenant: Word = "",
         status: Status = "",
         text: NamePart = "",
-        limit: Annotated[int, Parameter(ge=1, le=SERIES_MOST)] = PAGE,
+        limit: Annotated[int, Parameter(ge=1, le=MAX_SERIES_PAGE)] = PAGE,
         cursor: Offset = None,
         *,
         owner: Owner = "",
@@ -94,9 +94,9 @@ def series_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         """Returns one series with a calendar of its runs, its contract's limits and its action requests."""
         catching_up = backend.runs.index.catching_up
         overview = operations.recent_overview(backend)
-        if not visitor_of(request).sees(tenant) or (row := overview.find(tenant, name)) is None:
+        if not authenticated_principal(request).sees(tenant) or (row := overview.find(tenant, name)) is None:
             require_current(catching_up)
-            if visitor_of(request).sees(tenant) and tenant in overview.tenants_of(name):
+            if authenticated_principal(request).sees(tenant) and tenant in overview.tenants_of(name):
                 raise NotFoundException("this series has not run yet; its page appears with its first run or miss")
             raise NotFoundException("no series has this tenant and name")
         latest = row.latest.run
@@ -133,7 +133,7 @@ def series_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         """Returns the status, last success, last duration and recent misses of each series, for Prometheus."""
         require_current(backend.runs.index.catching_up)
         selection = Selection(owner, parse_labels(filter(None, label or ())))
-        query = SeriesQuery(visitor_of(request).tenants, tenant)
+        query = SeriesQuery(authenticated_principal(request).tenants, tenant)
         return exposition(operations.recent_overview(backend), query, selection)
 
     return [list_series, series_detail, shared_series, series_metrics]

@@ -12,7 +12,7 @@ from litestar.handlers import HTTPRouteHandler
 from finality.api.backend.freshness import Freshness
 from finality.api.backend.server_backend import ServedBackend
 from finality.api.documents import Alert, DeadLetterRow, Partition, SiteRow, TakeoverRow
-from finality.api.http.auth_guard import caller_of, visitor_of
+from finality.api.http.auth_guard import authenticated_principal, caller_of
 from finality.api.http.error_responses import may_answer
 from finality.api.http.limits import LETTERS
 from finality.api.http.site_responses import alerts_of, partition_of_row, sites_for, takeovers_for
@@ -40,17 +40,17 @@ def site_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         """Returns the status of every configured site."""
         caller = caller_of(request)
         statuses = show_site_status(caller, backend, freshness=Freshness.RECENT)
-        return sites_for(statuses, caller.visitor, backend.site)
+        return sites_for(statuses, caller.principal, backend.site)
 
     @get("/alerts", summary="List system alerts", responses=may_answer(), sync_to_thread=True)
     def alerts(request: Ask) -> list[Alert]:
         """Lists open system alerts at all sites, newest first."""
-        return alerts_of(backend.status.sites(), visitor_of(request))
+        return alerts_of(backend.status.sites(), authenticated_principal(request))
 
     @get("/takeovers", summary="List takeovers", responses=may_answer(), sync_to_thread=True)
     def takeovers(request: Ask) -> list[TakeoverRow]:
         """Lists recent takeovers, newest first, with the records that each left at the old site."""
-        return takeovers_for(backend.status.takeovers(), visitor_of(request))
+        return takeovers_for(backend.status.takeovers(), authenticated_principal(request))
 
     @get("/dead-letters", summary="List dead letters", responses=may_answer(403), sync_to_thread=True)
     def dead_letters(request: Ask) -> list[DeadLetterRow]:

@@ -14,7 +14,7 @@ from litestar.params import HeaderParameter
 from litestar.response import Stream
 
 from finality.api.backend.server_backend import ServedBackend
-from finality.api.http.auth_guard import still_counts, visitor_of
+from finality.api.http.auth_guard import authenticated_principal, still_counts
 from finality.api.http.change_stream import stream_of
 from finality.api.http.error_responses import may_answer
 from finality.api.http.limits import STREAMS
@@ -55,9 +55,11 @@ def stream_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         request: Request[Any, Any, Any], last_id: Annotated[str, HeaderParameter(name="Last-Event-ID")] = ""
     ) -> Stream:
         """Streams job changes in the format of the job list. Send Last-Event-ID to resume a stream."""
-        if backend.changes.streams >= STREAMS and not backend.changes.slots.has_room(visitor_of(request).tenants):
+        if backend.changes.streams >= STREAMS and not backend.changes.slots.has_room(
+            authenticated_principal(request).tenants
+        ):
             raise ServiceUnavailableException("too many streams are open; retry later", headers={"Retry-After": "30"})
-        body = stream_of(backend.changes, visitor_of(request), last_id, missed, still_counts(request))
+        body = stream_of(backend.changes, authenticated_principal(request), last_id, missed, still_counts(request))
         return Stream(body, media_type="text/event-stream", headers=_HEADERS)
 
     return [stream]

@@ -12,9 +12,9 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
 from finality.api.backend.server_backend import ServedBackend
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.documents import BrokenContract, Job, Summary
-from finality.api.http.auth_guard import visitor_of
+from finality.api.http.auth_guard import authenticated_principal
 from finality.api.http.error_responses import may_answer
 from finality.api.http.job_responses import job_with_excuse
 from finality.api.http.site_responses import alerts_of, sites_for
@@ -29,8 +29,8 @@ __all__ = ["summary_routes"]
 _DAY_NS = 86_400 * 10**9
 _EACH = 5  # The number of jobs shown for each contract.
 _OWING = 20
-_PATIENCE_S = 1.0  # The jobs matter more than the sites' status, so the wait for that is short.
-_MOST_CONTRACTS = 100
+_TIMEOUT_S = 1.0  # The jobs matter more than the sites' status, so the wait for that is short.
+_MAX_CONTRACTS = 100
 _BROKEN = ("VIOLATED", "EXPIRED", "CANCELLED")  # Unproven and overdue runs have their own fields.
 _WithBroken = Annotated[bool, Parameter(description="If false, the field `broken` is empty, which is much faster.")]
 
@@ -41,12 +41,12 @@ def summary_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     @get("/summary", summary="Get a summary", responses=may_answer(), sync_to_thread=True)
     def summary(request: Request[Any, Any, Any], broken: _WithBroken = True) -> Summary:
         """Returns current problems, the outcomes of the last 24 hours, and pipeline health."""
-        visitor = visitor_of(request)
-        own = JobQuery(visitor.tenants, order="time")
+        principal = authenticated_principal(request)
+        own = JobQuery(principal.tenants, order="time")
         now = time.time_ns()
         owing, _ = backend.runs.index.page(without_deleted(backend, own._replace(owing=True)), _OWING)
         try:
-            sites = backend.status.sites(patience_s=_PATIENCE_S)
+            sites = backend.status.sites(timeout_s=_TIMEOUT_S)
         except DependencyError:  # The servers are unreachable or slow, but the jobs can still be shown.
             sites = []
         newest = max([at for _, at in backend.runs.index.marks().values()], default=0)
@@ -56,13 +56,13 @@ def summary_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
             outcomes=dict(backend.runs.index.counts(own._replace(since=now - _DAY_NS))),
             open=counts[""],
             unproven=counts["UNPROVEN"],
-            broken=sorted(_broken(backend, visitor), key=_newest, reverse=True) if broken else [],
+            broken=sorted(_broken(backend, principal), key=_newest, reverse=True) if broken else [],
             owing=[job_with_excuse(row, backend.notes.series) for row in owing],
             all_owing=backend.runs.index.counts(own._replace(owing=True)).total(),
             has_receivers=backend.has_receivers(),
             report_rejected=rfc3339(rejected_at) if now - rejected_at < _DAY_NS else "",
-            alerts=alerts_of(sites, visitor),
-            sites=sites_for(sites, visitor, backend.site),
+            alerts=alerts_of(sites, principal),
+            sites=sites_for(sites, principal, backend.site),
             behind=max(0, now // 1_000_000 - newest) // 1000 if newest > 0 else None,
         )
 
@@ -78,11 +78,11 @@ def _time(job: Job) -> datetime:
     return datetime.fromisoformat(job.time or "1970-01-01T00:00:00Z")
 
 
-def _broken(backend: ServedBackend, visitor: Visitor) -> Iterator[BrokenContract]:
+def _broken(backend: ServedBackend, principal: Principal) -> Iterator[BrokenContract]:
     """Yield the contracts that have jobs whose latest state is a miss."""
-    found = backend.runs.index.contracts(JobQuery(visitor.tenants, unmet=True), _BROKEN)
-    unmet = without_deleted(backend, JobQuery(visitor.tenants, unmet=True, order="time"))
-    for (tenant, contract), jobs in found.most_common(_MOST_CONTRACTS):
+    found = backend.runs.index.contracts(JobQuery(principal.tenants, unmet=True), _BROKEN)
+    unmet = without_deleted(backend, JobQuery(principal.tenants, unmet=True, order="time"))
+    for (tenant, contract), jobs in found.most_common(_MAX_CONTRACTS):
         rows: list[Job] = []
         for outcome in _BROKEN:
             asked = unmet._replace(tenant=tenant, contract=contract, outcome=outcome)

@@ -10,7 +10,7 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
 from finality.api.backend.server_backend import ServedBackend
-from finality.api.http.auth_guard import visitor_of
+from finality.api.http.auth_guard import authenticated_principal
 from finality.api.http.error_responses import may_answer
 from finality.api.http.timestamps import moment
 from finality.api.operations.series import recent_overview
@@ -67,7 +67,7 @@ def timeline_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         now = backend.now_ns()
         span = _period(since, until, now)
         selection = Selection(owner, parse_labels(filter(None, label or ())), retired)
-        query = SeriesQuery(visitor_of(request).tenants, tenant, status=status, text=text)
+        query = SeriesQuery(authenticated_principal(request).tenants, tenant, status=status, text=text)
         offset = int(cursor or 0)
         overview = recent_overview(backend)
         catching_up = overview.jobs.catching_up
@@ -93,7 +93,7 @@ def timeline_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     )
     def job_dependencies(request: Ask, key: Key) -> RunDependencies:
         """Returns the upstream runs that a run requires, and up to 60 runs or series that require it."""
-        _, row = visible_job(backend, visitor_of(request), key)
+        _, row = visible_job(backend, authenticated_principal(request), key)
         return dependencies_of_run(row.run, recent_overview(backend), backend.now_ns())
 
     return [timeline, job_dependencies]

@@ -16,7 +16,7 @@ __all__ = ["HASHES", "Layer", "OutcomeFilter"]
 HASHES = 10
 _BITS_OF_JOB = 16  # A full layer has one false positive in 2,000 keys.
 _FIRST = 4_096  # The capacity of the first layer, in jobs.
-_MOST = 1 << 26  # The maximum capacity of one layer, which takes 128 MB.
+_MAX_CAPACITY = 1 << 26  # The maximum capacity of one layer, which takes 128 MB.
 
 
 class Layer:
@@ -70,7 +70,7 @@ class OutcomeFilter:
         if not layers[-1].holds(places):  # An older layer does not count, because it will be dropped sooner.
             if layers[-1].jobs >= layers[-1].room:
                 kept = [layer for layer in layers if now - layer.used_at <= self._retention_s]
-                room = min(_FIRST + sum(layer.room for layer in kept), _MOST)
+                room = min(_FIRST + sum(layer.room for layer in kept), _MAX_CAPACITY)
                 layers = self._layers[tenant] = [*kept, Layer(room)]
             layers[-1].put(places)
         layers[-1].used_at = now

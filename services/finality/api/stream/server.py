@@ -16,7 +16,7 @@ import grpc
 import msgspec
 
 from finality.api.access.proxy_detection import VIA, is_service_account, owner_of
-from finality.api.caller_identity import Access, Visitor
+from finality.api.caller_identity import Access, Principal, authenticate
 from finality.api.change_feed import ChangeFeed
 from finality.api.documents import Job
 from finality.api.http.change_stream import Changes, news_of
@@ -30,7 +30,7 @@ from finality.index.job_index import JobIndex
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader
 from finality.index.redacting_reader import RedactingReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.write_index import Change
 from finality.runtime.certificates import check_certificate
 from finality.runtime.serve_grpc import GrpcServer, messages_of
@@ -51,7 +51,7 @@ _job = msgspec.json.Decoder(Job)
 _Update = message("Update")
 _FilterPart = message("FilterPart")
 _FILL_S = 300.0
-_said = msgspec.json.Decoder(Run)
+_said = msgspec.json.Decoder(StoredRun)
 
 
 class Streamed(NamedTuple):
@@ -80,13 +80,13 @@ class StreamServer(GrpcServer):
         }
         super().__init__(SERVICE, methods, address, cert, key, given.changes.attach)
 
-    async def _visitor(self, context: Any) -> tuple[Visitor, Mapping[str, str]]:
+    async def _principal(self, context: Any) -> tuple[Principal, Mapping[str, str]]:
         headers = {str(name): value for name, value in context.invocation_metadata() if isinstance(value, str)}
         headers["host"] = "localhost"  # Web pages cannot use gRPC, so the host needs no cross-site check.
         if "authorization" not in headers and await asyncio.to_thread(self._is_proxy, context.peer()):
             headers["via"] = VIA
         try:
-            found = self._access.visitor(headers, {})
+            found = authenticate(self._access, headers, {})
         except FinalityError as error:
             await context.abort(grpc.StatusCode.UNAVAILABLE, str(error))
         if found is None:
@@ -101,14 +101,14 @@ class StreamServer(GrpcServer):
         return port.isdecimal() and is_service_account(owner_of(int(port), self.address.port))
 
     async def _get_job(self, request: Any, context: Any) -> Any:
-        visitor, _ = await self._visitor(context)
+        principal, _ = await self._principal(context)
         catching_up = self._given.jobs.catching_up
         try:
             row = await asyncio.to_thread(self._given.jobs.job, request.key)
         except FinalityError as error:
             await context.abort(grpc.StatusCode.UNAVAILABLE, str(error))
         job = job_of(row) if row is not None else None
-        if job is None or not visitor.sees(job.tenant):
+        if job is None or not principal.sees(job.tenant):
             if catching_up:
                 await context.abort(grpc.StatusCode.UNAVAILABLE, f"{catching_up}; retry in a moment")
             await context.abort(grpc.StatusCode.NOT_FOUND, "there is no such job")
@@ -116,14 +116,14 @@ class StreamServer(GrpcServer):
         return message_of(job)
 
     async def _watch(self, request: Any, context: Any) -> AsyncGenerator[Any]:
-        visitor, headers = await self._visitor(context)
+        principal, headers = await self._principal(context)
         changes = self._given.changes
-        if changes.streams >= STREAMS and not changes.slots.has_room(visitor.tenants):
+        if changes.streams >= STREAMS and not changes.slots.has_room(principal.tenants):
             await context.abort(grpc.StatusCode.RESOURCE_EXHAUSTED, "too many streams are open; retry later")
 
         def counts() -> bool:
             try:
-                return self._access.visitor(headers, {}) == visitor
+                return authenticate(self._access, headers, {}) == principal
             except DependencyError:  # The credentials cannot be checked at the moment.
                 return True
 
@@ -133,20 +133,20 @@ class StreamServer(GrpcServer):
                 "the certified log has not reached this stream's position; retry, or omit 'resume'",
             )
         is_filtered = not request.outcomes
-        async with aclosing(news_of(changes, visitor, request.resume, MissedJobs(self._given.jobs), counts)) as parts:
+        async with aclosing(news_of(changes, principal, request.resume, MissedJobs(self._given.jobs), counts)) as parts:
             async for news in parts:
                 if not is_filtered:
                     is_filtered = True
-                    for part in _parts(self._given.outcomes, visitor):
+                    for part in _parts(self._given.outcomes, principal):
                         yield _Update(filter=[part])
                 if news:
                     jobs = [message_of(_job.decode(row.job)) for row in news if row.job is not None]
                     yield _Update(jobs=jobs, resume=news[-1].place)
 
 
-def _parts(outcomes: OutcomeFilter, visitor: Visitor) -> Iterator[Any]:
+def _parts(outcomes: OutcomeFilter, principal: Principal) -> Iterator[Any]:
     for tenant, number, layer in outcomes.layers():
-        if not visitor.sees(tenant):
+        if not principal.sees(tenant):
             continue
         for offset in range(0, len(layer.content), _PART):
             content = bytes(layer.content[offset : offset + _PART])
@@ -187,7 +187,7 @@ class _FilteredFeed(ChangeFeed):
             self._add(change.run)
         super().written(changes, numbers, epoch)
 
-    def _add(self, run: Run) -> None:
+    def _add(self, run: StoredRun) -> None:
         if run.outcome:
             self.outcomes.add(parse_job_key(run.job).tenant, run.job)
 

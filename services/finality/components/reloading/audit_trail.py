@@ -21,7 +21,7 @@ from finality.site.audit.stored_changes import record_change
 __all__ = ["Trail", "difference"]
 
 _SETTLE_S = 5.0
-_MOST = 100  # entries that wait for Kafka
+_MAX_PENDING = 100  # entries that wait for Kafka
 _LARGEST = 200_000
 
 
@@ -56,7 +56,7 @@ class Trail:
         self._notes = notes
         self._name = f"{site}/{role}"
         self._by = f"{role}@{socket.gethostname()}"
-        self._waiting: deque[Callable[[Notes], None]] = deque(maxlen=_MOST)
+        self._waiting: deque[Callable[[Notes], None]] = deque(maxlen=_MAX_PENDING)
 
     def started(self, settings: Flat) -> None:
         """Queue an audit entry for the case that the settings at startup differ from those that this service
@@ -64,7 +64,8 @@ class Trail:
         """
 
         def write(notes: Notes) -> None:
-            known, now = _IN_USE.get(notes, self._name, time.time_ns()), _shared(settings)
+            known = _IN_USE.get(notes, self._name, time.time_ns())
+            now = _shared(settings)
             if known is not None and known.settings != now:
                 record_change(notes, "setting", self._name, known.settings, now, by=self._by, comment="started")
             self._remember(notes, settings)
@@ -91,7 +92,8 @@ class Trail:
                 followed.settle(_SETTLE_S)
 
     def _remember(self, notes: Notes, settings: Flat) -> None:
-        now, in_use = time.time_ns(), _InUse(_shared(settings))
+        now = time.time_ns()
+        in_use = _InUse(_shared(settings))
         if _IN_USE.get(notes, self._name, now) != in_use and len(msgspec.json.encode(in_use)) < _LARGEST:
             _IN_USE.put(notes, self._name, in_use, now)
 

@@ -13,7 +13,7 @@ import msgspec
 from finality.components.reloading.reloader import Reloader, Revision, needed_plugins
 from finality.core.alerts import Failure
 from finality.core.errors import FinalityError
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.names import Names
 from finality.host.shared_resources import Shared
 from finality.kafka.client.appender import KafkaAppender
@@ -42,7 +42,8 @@ class Reports:
 
     def __init__(self, reloader: Reloader, shared: Shared, role: str) -> None:
         self._reloader = reloader
-        self._shared, self._site = shared, shared.site
+        self._shared = shared
+        self._site = shared.site
         self._name = f"{role}@{socket.gethostname()}:{os.getpid()}"
         self._lock = threading.Lock()
         self._appender: KafkaAppender | None = None
@@ -53,7 +54,8 @@ class Reports:
 
     def run(self) -> None:
         """Report every few seconds, and at once after a change."""
-        sent, due = None, 0.0
+        sent = None
+        due = 0.0
         while not self._stop.is_set() and self._reloader.good.context.sites:
             report = self.report()
             state = msgspec.structs.replace(report, at=0)
@@ -95,14 +97,14 @@ class Reports:
             index=self._shared.index_path.encode(errors="replace").decode(),
         )
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The metrics of the settings, the reloads, the failures and the plugins."""
         good, _, sections = self._fingerprints()
         return [
-            *(Figure("finality_settings_info", 1, labels) for labels in sections.items()),
-            *self._reloader.figures(),
-            *FAILURES.figures(),
-            *(figure for plugin in needed_plugins(good).values() for figure in plugin.figures()),
+            *(MetricSample("finality_settings_info", 1, labels) for labels in sections.items()),
+            *self._reloader.metrics(),
+            *FAILURES.metrics(),
+            *(sample for plugin in needed_plugins(good).values() for sample in plugin.metrics()),
         ]
 
     def _without_secrets(self, failure: Failure) -> Failure:
@@ -110,7 +112,8 @@ class Reports:
         return msgspec.structs.replace(failure, text=text)
 
     def _fingerprints(self) -> tuple[Revision, str, dict[str, str]]:
-        good, hashed = self._reloader.good, self._hashed
+        good = self._reloader.good
+        hashed = self._hashed
         if hashed is None or hashed[0] is not good:
             hashed = self._hashed = (good, fingerprint_of(good.flat), sections_of(good.flat, good.selected))
         return hashed

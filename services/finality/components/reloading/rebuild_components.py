@@ -57,7 +57,8 @@ class Swap:
         """
         runners = self.runners()
         for runner in runners:
-            runner.is_idle, runner.winds_down = False, True
+            runner.is_idle = False
+            runner.winds_down = True
 
         def busy() -> list[str]:
             """A component that waits for a server has nothing in flight, but one that loads its state has."""
@@ -157,11 +158,11 @@ def _failure(
         if plugin.regressions or (is_final and has_failed and not plugin.calls["ok"]):
             return f"plugin {name}: {plugin.trouble or 'it cannot map records that its previous settings could'}"
     sent = {
-        figure.labels
+        sample.labels
         for runner in runners
         if receivers and component_of(runner) == "validator"
-        for figure in runner.metrics.figures()
-        if figure.name == "finality_alert_requests_total" and figure.value
+        for sample in runner.metrics.metrics()
+        if sample.name == "finality_alert_requests_total" and sample.value
     }
     for name in receivers:
         if (name, "refused") in sent or (is_final and (name, "later") in sent and (name, "taken") not in sent):

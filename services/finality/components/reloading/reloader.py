@@ -13,7 +13,7 @@ from typing import NamedTuple
 from finality.components.reloading.rebuild_components import Stopping, Swap
 from finality.components.reloading.validate import check_files, check_values, probe_servers, require_rules, usable
 from finality.core.errors import FinalityError, UsageError
-from finality.core.metrics import Figure, by_label
+from finality.core.metrics import MetricSample, by_label
 from finality.host.host import Host
 from finality.host.shared_resources import Shared
 from finality.plugins.process_pool import ManagedPlugin
@@ -97,7 +97,9 @@ class Reloader:
 
     def __init__(self, host: Host, shared: Shared, hooks: Hooks) -> None:
         """Validate the first settings and apply them. Raises `UsageError`."""
-        self._host, self._shared, self._hooks = host, shared, hooks
+        self._host = host
+        self._shared = shared
+        self._hooks = hooks
         pair = {"cert": hooks.cert, "key": hooks.key}
         self._tls: dict[Key, Path] = {(TLS, name, CONTENTS): Path(file) for name, file in pair.items() if file}
         self._path = Path(shared.context.path)
@@ -108,7 +110,8 @@ class Reloader:
         self.error = ""
         self.restart_needed: tuple[str, ...] = ()
         self._results = Counter(dict.fromkeys(("applied", "rejected", "rolled_back"), 0))
-        self._retry_at, self._pause_s = inf, _RETRY_S[0]
+        self._retry_at = inf
+        self._pause_s = _RETRY_S[0]
         self._use(self.good, ())
 
     def run(self) -> None:
@@ -130,12 +133,12 @@ class Reloader:
         actions = self._shared.kept.get("executor")
         return tuple(map("/".join, actions)) if isinstance(actions, dict) else ()
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The metrics."""
         return [
             *by_label("finality_settings_reloads_total", self._results),
-            Figure("finality_settings_reload_failed", int(bool(self.error))),
-            Figure("finality_settings_restart_needed", len(self.restart_needed)),
+            MetricSample("finality_settings_reload_failed", int(bool(self.error))),
+            MetricSample("finality_settings_restart_needed", len(self.restart_needed)),
         ]
 
     def reload(self, is_asked: bool) -> None:
@@ -172,13 +175,15 @@ class Reloader:
         return self._revision(context)
 
     def _revision(self, context: Context) -> Revision:
-        flat, selected = with_contents(context, self._tls), self._hooks.select(context)
+        flat = with_contents(context, self._tls)
+        selected = self._hooks.select(context)
         return Revision(
             context, usable(context, selected), flat, selected, PLUGINS.prepare(context.plugins), time.time()
         )
 
     def _apply(self, new: Revision, keys: list[Key]) -> None:
-        old, running = self.good, {*self.good.selected, *new.selected}
+        old = self.good
+        running = {*self.good.selected, *new.selected}
         readers = readers_of(keys, old.context, new.context) & {*running, EVERY}
         readers |= set(old.selected).symmetric_difference(new.selected)
         affected = [name for name in new.selected if name in readers or EVERY in readers]
@@ -193,7 +198,8 @@ class Reloader:
                 plugin.drain()
             raise
         receivers = _changed_receivers(new, keys, fresh)
-        reconnects, kept = any(map(is_connection, keys)), self._shared.kept
+        reconnects = any(map(is_connection, keys))
+        kept = self._shared.kept
         swap.close()
         self._use(new, receivers, reconnects, {name: row for name, row in kept.items() if name not in affected})
         swap.open(new.selected, is_trial=True)
@@ -206,7 +212,8 @@ class Reloader:
             return
         swap.accept()
         PLUGINS.settle()
-        self.good, self.error = new._replace(since=time.time()), ""
+        self.good = new._replace(since=time.time())
+        self.error = ""
         self._results["applied"] += 1
         text = f"reloaded {_listed(list(map(name_of, keys)))}; rebuilt {', '.join(affected) or 'no component'}"
         SERVICE_LOG.event("settings_reloaded", text, components=affected)

@@ -67,11 +67,13 @@ class Origin(NamedTuple):
 
 def run_process(host: Host, main: Runner, launch: Launch, logging: Logging, origin: Origin, http: str) -> None:
     """Run `main` until a signal arrives or a component fails. See `Host.run`."""
-    shared, selected = launch.shared, origin.select(launch.shared.context)
+    shared = launch.shared
+    selected = origin.select(launch.shared.context)
     has_replica = any(COMPONENTS[name].has_replica for name in selected)
     role = main.labels["service"] + (f"/{launch.replica}" if has_replica else "")
     trail = Trail(shared.notes if _writes_notes(shared.context, selected) else None, shared.site, role)
-    PLUGINS.report, PLUGINS.called = SERVICE_LOG.event, made_progress
+    PLUGINS.report = SERVICE_LOG.event
+    PLUGINS.called = made_progress
 
     def flush() -> None:
         if main.is_built:
@@ -83,7 +85,7 @@ def run_process(host: Host, main: Runner, launch: Launch, logging: Logging, orig
     trail.started(reloader.good.flat)
     host.timeout_s = lambda: seconds(shared.context.watchdog.timeout) if shared.context.watchdog.enabled else 0
     stalls = StallWatch(host.timeout_s, lambda other: _probe(shared.context, (shared.site, other)))
-    host.figures = lambda: [*reports.figures(), *stalls.figures()]
+    host.metrics = lambda: [*reports.metrics(), *stalls.metrics()]
 
     def report() -> None:
         # A new installation has no topics until the main component is built.

@@ -112,7 +112,8 @@ def probe_servers(context: Context, site: str, keys: Collection[Key], components
         if place in places or place == f"sites.{site}.kafka":
             greet(KafkaSettings.of(table))
     if f"sites.{site}.kafka" in places:
-        settings, names = KafkaSettings.of(context.site(site).kafka), Names.of(context.namespace)
+        settings = KafkaSettings.of(context.site(site).kafka)
+        names = Names.of(context.namespace)
         rights = [required_rights(part, names) for name in components for part in COMPONENTS[name].permissions]
         # The names of the other topics depend on their generation. Components check those when they are built.
         wanted = {right for some in rights for right in some if right.name in (names.control, names.notes)}

@@ -41,7 +41,8 @@ def prepare_site(context: Context, name: str, partitions: int, log_time: str) ->
 
     Raises `DependencyError` while a needed site is unreachable, and `UsageError` if an installation has lost topics.
     """
-    settings, names = KafkaSettings.of(context.site(name).kafka), Names.of(context.namespace)
+    settings = KafkaSettings.of(context.site(name).kafka)
+    names = Names.of(context.namespace)
     greet(settings)
     there = set(topic_names(settings, f"{names.namespace}."))
     site = open_site(context, name) if _has_records(settings, names.control, there) else None

@@ -11,7 +11,7 @@ from finality.components.serve.components_by_role import VOTER, Task, tasks_of
 from finality.components.serve.site_role import Kind, Role, role_of
 from finality.components.table import COMPONENTS
 from finality.core.interfaces import ActiveSite
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.host.runner import Policy, Runner, collect_closed
 from finality.runtime.service_log import SERVICE_LOG
 from finality.site.open_site import open_site
@@ -69,17 +69,20 @@ class Supervisor:
                 self._running[task].labels["service"] = _label(task, role)
         return 0
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the metric that shows the site's role."""
         role = self._role
-        return [Figure("finality_site_role", int(role.kind is kind), (kind.value,)) for kind in Kind] if role else []
+        return (
+            [MetricSample("finality_site_role", int(role.kind is kind), (kind.value,)) for kind in Kind] if role else []
+        )
 
     def close(self) -> None:
         """Release the shared resources. They close once the last component has ended."""
         self._shared.release()
 
     def _current_role(self) -> Role:
-        epoch, known = self._active.epoch(), self._role
+        epoch = self._active.epoch()
+        known = self._role
         active = epoch.active if epoch is not None else None
         is_fresh = known is not None and (known.is_settled or time.monotonic() - self._checked_at < _RECHECK_S)
         if known is not None and is_fresh and active == self._role_for:

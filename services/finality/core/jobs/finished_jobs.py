@@ -21,7 +21,7 @@ __all__ = ["FinishedJobs"]
 _Page = dict[str, bytes]
 _FULL = 128  # jobs per page
 _LATEST = 1_024  # the latest jobs, which are never compressed
-_MOST = 16_384  # maximum of uncompressed jobs; usually more than finish between two digests
+_MAX_UNCOMPRESSED = 16_384  # maximum of uncompressed jobs; usually more than finish between two digests
 _OPEN = 32  # cached pages
 
 _pages: Packing[_Page] = Packing(dict[str, bytes])
@@ -70,13 +70,13 @@ class FinishedJobs(MutableMapping[str, bytes]):
     def put(self, key: str, item: bytes) -> None:
         """Store a job that is new or not yet compressed. This skips the search through the pages."""
         self._latest[key] = item
-        if len(self._latest) > _MOST:
+        if len(self._latest) > _MAX_UNCOMPRESSED:
             self.pack()
 
     def put_all(self, jobs: _Page) -> None:
         """Store several finished jobs that are new or not yet compressed, in order."""
         self._latest |= jobs
-        if len(self._latest) > _MOST:
+        if len(self._latest) > _MAX_UNCOMPRESSED:
             self.pack()
 
     def pack(self) -> None:

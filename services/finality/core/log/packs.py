@@ -61,7 +61,7 @@ _SHORT = {b"%d" % step: step for step in range(1_000)}  # steps that need neithe
 _WRITTEN = tuple(_SHORT)
 _TRACE = re.compile(rb"[!-~]+")
 _NO_TRACE = b"-"
-_MOST = 10**18  # offsets have at most 18 digits
+_MAX_OFFSET = 10**18  # offsets have at most 18 digits
 
 Place = tuple[int, int]  # as `Coordinate`
 
@@ -125,7 +125,7 @@ def read_pack(value: bytes | None, headers: Headers) -> Pack:
     places = _places(first.at, steps) if len(values) == (steps.count(b" ") + 2 if steps else 1) else None
     if places is None:
         raise Rejected("BAD_PACK", "its places are not as many as its events")
-    if places[-1][0] >= _MOST:
+    if places[-1][0] >= _MAX_OFFSET:
         raise Rejected("BAD_PACK", "a place is too great")
     if traces is None:
         return Pack(first, places, values)
@@ -149,7 +149,7 @@ def read_usual_pack(value: bytes | None, headers: Headers) -> UsualPack | None:
     except Rejected:
         return None
     last = Coordinate(first.at.offset + distance, 0)
-    return UsualPack(first, last, values) if last.offset < _MOST else None
+    return UsualPack(first, last, values) if last.offset < _MAX_OFFSET else None
 
 
 def _places(first: Coordinate, steps: bytes) -> list[Place] | None:

@@ -9,7 +9,7 @@ from finality.core.quorum.state_topic import Contents
 
 __all__ = ["FastContents"]
 
-_MOST_BYTES = 512 * 2**20
+_MAX_BYTES = 512 * 2**20
 _AT_ONCE = 2_048
 
 
@@ -38,7 +38,7 @@ class FastContents(Contents):
             return
         self._native.read(records)
         self.records, self.marker = self.records + len(records), self._native.marker
-        if self._native.has_pieces or self._native.size > _MOST_BYTES:
+        if self._native.has_pieces or self._native.size > _MAX_BYTES:
             self._hand_over()
 
     def rows(self) -> Iterator[tuple[bytes, bytes]]:

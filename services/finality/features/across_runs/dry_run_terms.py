@@ -13,7 +13,8 @@ import msgspec
 from finality.core.contracts.contract import Contract
 from finality.core.log.cross_run_evidence import EvidenceRecord
 from finality.features.across_runs.evaluate_terms import decide
-from finality.index.runs import Run
+from finality.index.run_merging import inherit
+from finality.index.runs import StoredRun
 from finality.index.series_members import Member
 
 __all__ = ["RecordedTerms"]
@@ -30,7 +31,7 @@ class RecordedTerms:
     def __init__(self, contracts: Sequence[Contract]) -> None:
         self._contracts = {(one.tenant, one.name): one for one in contracts if one.terms is not None}
         self._split = {(one.tenant, one.name): one.split_by for one in contracts}
-        self._runs: dict[str, Run] = {}
+        self._runs: dict[str, StoredRun] = {}
         self._ordered: dict[_Place, list[tuple[int, str]]] = {}
         self._members: dict[_Place, dict[Member, list[tuple[int, str]]]] = {}
         self.pending: set[str] = set()
@@ -39,11 +40,11 @@ class RecordedTerms:
         """Update a run's state from a delta, outcome or amendment entry."""
         if not self._contracts:
             return
-        run = msgspec.convert(entry, Run)
+        run = msgspec.convert(entry, StoredRun)
         run.time = ""  # All of a recording has arrived before anything is evaluated.
         run.split = self._split.get((run.tenant, run.contract[0]), ())
         if (before := self._runs.get(run.job)) is not None:
-            run.inherit(before)
+            inherit(run, before)
         self._runs[run.job] = run
 
     def evidence(self) -> Iterator[EvidenceRecord]:
@@ -68,14 +69,16 @@ class RecordedTerms:
 
     def runs(
         self, tenant: str, series: str, span: tuple[int, int], limit: int, labels: Mapping[str, str] = {}
-    ) -> Sequence[Run]:
+    ) -> Sequence[StoredRun]:
         """Return up to `limit` runs of a series that started within `span` and have these labels; see `History`."""
         places: list[_Place] = [(tenant, series, *label) for label in labels.items()] or [(tenant, series)]
         rows = min((self._ordered.get(place, []) for place in places), key=len)
         runs = (self._runs[key] for _, key in _within(rows, span))
         return list(islice((run for run in runs if labels.items() <= run.labels.items()), limit))
 
-    def member_runs(self, tenant: str, series: str, member: Member, span: tuple[int, int], limit: int) -> Sequence[Run]:
+    def member_runs(
+        self, tenant: str, series: str, member: Member, span: tuple[int, int], limit: int
+    ) -> Sequence[StoredRun]:
         """Return up to `limit` runs of one member of a series that started within `span`; see `History`."""
         members = self._members.get((tenant, series), {})
         parts = [_within(rows, span) for other, rows in members.items() if member.overlaps(other)]
@@ -88,7 +91,8 @@ class RecordedTerms:
     def _order(self) -> None:
         terms = [one.terms for one in self._contracts.values() if one.terms is not None]
         names = {name for one in terms for row in one.followed_by.values() for name in row.same_labels}
-        self._ordered, self._members = {}, {}
+        self._ordered = {}
+        self._members = {}
         for began, key in sorted((run.began, key) for key, run in self._runs.items() if run.group):
             run = self._runs[key]
             self._members.setdefault((run.tenant, run.group), {}).setdefault(run.member, []).append((began, key))

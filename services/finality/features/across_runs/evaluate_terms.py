@@ -23,12 +23,12 @@ from finality.features.across_runs.upstream_and_follow_up import (
     follow_up_finding,
     no_gap,
 )
-from finality.index.runs import History, Run
+from finality.index.runs import History, StoredRun
 
 __all__ = ["Decision", "decide"]
 
 _SPOOL_WAIT = 60 * 10**9  # After an ingest gap, producers deliver their spooled events in any order.
-_MOST_SCANNED = 1_000  # earlier runs
+_MAX_SCANNED = 1_000  # earlier runs
 _NOT_SHARED = Finding("the series does not exist or is not shared with this tenant", "", "UNKNOWN")
 _NOT_EVALUATED = Finding("not evaluated in a dry run", "", "MET")
 _TEXTS = {"MET": "SATISFIED before this run", "UNMET": "not SATISFIED before this run"}
@@ -47,7 +47,7 @@ class Decision(NamedTuple):
 
 
 def decide(
-    run: Run,
+    run: StoredRun,
     contract: Contract,
     history: History,
     known: int,
@@ -62,7 +62,8 @@ def decide(
     `sent` holds results that the fold has not processed yet. `permitted` lists the terms whose series another tenant
     shares with the run's tenant, and is None in a dry run.
     """
-    terms, target = contract.terms, contract.target_phase
+    terms = contract.terms
+    target = contract.target_phase
     if terms is None or not run.basis:
         return Decision()
     zone = contract.expect.zone if contract.expect is not None else "UTC"
@@ -127,7 +128,7 @@ def _kept(item: str, result: Finding | int, before: Finding | None, history: His
     return Finding(result.actual[:MAX_ACTUAL], result.job, result.verdict)
 
 
-def _relative_finding(run: Run, quantity: str, term: Relative, target: str, history: History) -> Finding:
+def _relative_finding(run: StoredRun, quantity: str, term: Relative, target: str, history: History) -> Finding:
     """Check a run's duration or metric against the median of earlier runs that ended in the phase `target`.
 
     The earlier runs are those of the same series member, such as the same instance.
@@ -140,7 +141,7 @@ def _relative_finding(run: Run, quantity: str, term: Relative, target: str, hist
     last, least = baseline_runs(term)
     earlier = list(_earlier(run, quantity, target, history, last + 3))
     if len(earlier) < last:  # Most series need only the short query.
-        earlier = list(_earlier(run, quantity, target, history, _MOST_SCANNED))
+        earlier = list(_earlier(run, quantity, target, history, _MAX_SCANNED))
     earlier = earlier[:last]
     shown = _shown(quantity, value)
     oldest = earlier[-1][0] if earlier else ""
@@ -155,7 +156,9 @@ def _relative_finding(run: Run, quantity: str, term: Relative, target: str, hist
     return Finding(text, oldest, "UNMET" if is_low or is_high else "MET")
 
 
-def _earlier(run: Run, quantity: str, target: str, history: History, limit: int) -> Iterator[tuple[str, Fraction]]:
+def _earlier(
+    run: StoredRun, quantity: str, target: str, history: History, limit: int
+) -> Iterator[tuple[str, Fraction]]:
     """Yield the key and value of each earlier run that counts for the baseline.
 
     A run that ended after this one does not count, so overlapping runs do not change each other's baselines.
@@ -168,7 +171,7 @@ def _earlier(run: Run, quantity: str, target: str, history: History, limit: int)
             yield other.job, value
 
 
-def _value(run: Run, quantity: str) -> Fraction | None:
+def _value(run: StoredRun, quantity: str) -> Fraction | None:
     if quantity.startswith("metrics."):
         text = run.metrics.get(quantity.removeprefix("metrics."))
         return None if text is None else Fraction(text)
@@ -185,7 +188,7 @@ def _shown(quantity: str, value: Fraction) -> str:
 
 
 def _shared_finding(
-    run: Run,
+    run: StoredRun,
     term: After,
     zone: str,
     history: History,
@@ -200,11 +203,11 @@ def _shared_finding(
     run. `before` is the term's earlier result. See `after_finding` for the other arguments and the return value.
     """
 
-    def was_open_for_run(upstream: Run, _: Run) -> bool:
+    def was_open_for_run(upstream: StoredRun, _: StoredRun) -> bool:
         return was_open is not None and was_open(upstream, run)
 
-    visitor = replace(run, job=f"{term.tenant}/{run.job.partition('/')[2]} ")  # No real key ends with a space.
-    found = after_finding(visitor, term, zone, history, known, has_gap, was_open_for_run)
+    principal = replace(run, job=f"{term.tenant}/{run.job.partition('/')[2]} ")  # No real key ends with a space.
+    found = after_finding(principal, term, zone, history, known, has_gap, was_open_for_run)
     if isinstance(found, int):
         return found
     if before is not None and before.verdict == "MET" and not found.job:  # The other run has left the history.

@@ -3,8 +3,9 @@
 The sender stores nothing. It compares the evidence that a job should have with the evidence in its latest entry, and
 after a start or a failover it compares all recent jobs again. Sending a record twice has no effect.
 
-The recent jobs are all open and UNPROVEN ones, and the latest 100,000 others. A run is reported as absent only when log
-time is five seconds past the moment in question.
+The recent jobs of a contract are up to 200,000 open and UNPROVEN ones, and its latest runs. For the latter, the
+contracts share 100,000 equally, but each gets at least 20. A run is reported as absent only when log time is five
+seconds past the moment in question.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from finality.core.contracts.document import FollowedBy
 from finality.core.event import ENDED
 from finality.core.interfaces import Clock
 from finality.core.log.cross_run_evidence import EvidenceRecord, Finding, Findings
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.notes import Notes
 from finality.features.across_runs.evaluate_terms import decide
 from finality.features.across_runs.open_upstream_watch import SilentRuns
@@ -31,7 +32,7 @@ from finality.features.series.settings_lookup import Registry
 from finality.index.find_runs import RunQuery
 from finality.index.indexed_runs import IndexedRuns
 from finality.index.read_index import IndexReader
-from finality.index.runs import LATEST, History, Run
+from finality.index.runs import LATEST, History, StoredRun
 from finality.index.series_members import Member
 from finality.runtime.failed_items import SetAside
 from finality.runtime.service_log import SERVICE_LOG
@@ -45,8 +46,10 @@ _MARGIN = 5 * _SECOND  # for an event to get from the input log into the index
 _PAUSE = 10 * _SECOND  # after Kafka has rejected a record
 _REST = 60 * _SECOND  # The sender stops reading ticks when no job has waited for a log time for this long.
 _AT_ONCE = 500
-_MOST = 200_000  # jobs in each queue; when one overflows, all recent jobs are compared again
-_RECENT, _LEAST = 100_000, 20  # finished runs that are compared after a start: in all, and at least of each contract
+_MAX_QUEUED = 200_000  # jobs in each queue; when one overflows, all recent jobs are compared again
+# finished runs that are compared after a start: in all, and at least of each contract
+_RECENT = 100_000
+_LEAST = 20
 _READ_EVERY = 2 * _SECOND  # The minimum interval between two reads of the contracts.
 _UNDECIDED = ("", "UNPROVEN")
 _any_job_of = lru_cache(1_000)(default_contract)
@@ -99,14 +102,21 @@ class EvidenceSender:
         silent: SilentRuns | None = None,
     ) -> None:
         self._silent = silent
-        self._registry, self._shares = registry or Registry(Notes(), int), 0
+        self._registry = registry or Registry(Notes(), int)
+        self._shares = 0
         self._has_gap = has_gap
-        self._jobs, self._link, self._clock, self._known_until = jobs, link, clock, known_until
+        self._jobs = jobs
+        self._link = link
+        self._clock = clock
+        self._known_until = known_until
         self._history = StepHistory(IndexedRuns(jobs))
         self._dependents = Dependents(jobs, ())
         self._contracts: dict[tuple[str, str, str], Contract] = {}
-        self._changes, self._read, self._read_at, self._needs_scan = 1, 0, 0, False
-        self._changed: deque[Run] = deque()
+        self._changes = 1
+        self._read = 0
+        self._read_at = 0
+        self._needs_scan = False
+        self._changed: deque[StoredRun] = deque()
         self._due = TenantQueue()
         self._scan: Iterator[str] = iter(())
         self._failed = SetAside("the evidence of job", clock)
@@ -115,10 +125,10 @@ class EvidenceSender:
         self._sent: OrderedDict[str, Findings] = OrderedDict()
         self._known = self._newest = self._resume_at = self._rest_at = self._count = self._errors = 0
 
-    def notice(self, changes: Sequence[Run]) -> None:
+    def notice(self, changes: Sequence[StoredRun]) -> None:
         """Queue runs whose entries the index has just written. Thread-safe."""
         named = self._dependents.named
-        if len(self._changed) > _MOST:
+        if len(self._changed) > _MAX_QUEUED:
             self._needs_scan = True
         elif named:
             self._changed += [one for one in changes if one.basis or (one.job.partition("/")[0], one.group) in named]
@@ -155,18 +165,18 @@ class EvidenceSender:
         self._due.extend(self._failed.due())
         return self._evaluate_due()
 
-    def findings_at(self, run: Run, contract: Contract, time: int) -> dict[str, Finding]:
+    def findings_at(self, run: StoredRun, contract: Contract, time: int) -> dict[str, Finding]:
         """Return the evidence that a run would have got by a past time, without sending it."""
         permitted = self._permitted(contract)
         record = decide(run, contract, IndexedRuns(self._jobs), time, None, self._has_gap, permitted).record
         return record.items if record is not None else {}
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The metrics of the sender."""
         return [
-            Figure("finality_evidence_records_total", self._count),
-            Figure("finality_evidence_errors_total", self._errors),
-            Figure("finality_evidence_pending_jobs", len(self._due) + len(self._held)),
+            MetricSample("finality_evidence_records_total", self._count),
+            MetricSample("finality_evidence_errors_total", self._errors),
+            MetricSample("finality_evidence_pending_jobs", len(self._due) + len(self._held)),
         ]
 
     def close(self) -> None:
@@ -188,7 +198,8 @@ class EvidenceSender:
         return count
 
     def _follow_contracts(self) -> None:
-        changes, now = self._changes, self._clock.monotonic_ns()
+        changes = self._changes
+        now = self._clock.monotonic_ns()
         if changes != self._read and now >= self._read_at:
             contracts = {(one.tenant, one.name, one.version): one for one in self._link.contracts()}
             self._read, self._read_at = changes, now + _READ_EVERY
@@ -204,7 +215,7 @@ class EvidenceSender:
     def _recent(self, contracts: list[tuple[str, str]]) -> Iterator[str]:
         """Yield the keys of the contracts' recent jobs, starting with those that may still be waiting for evidence."""
         try:
-            for limit, outcomes in ((_MOST, _UNDECIDED), (max(_LEAST, _RECENT // max(1, len(contracts))), ())):
+            for limit, outcomes in ((_MAX_QUEUED, _UNDECIDED), (max(_LEAST, _RECENT // max(1, len(contracts))), ())):
                 for tenant, name in contracts:
                     query = RunQuery(tenant, limit, contract=name, outcomes=outcomes, newest_first=True)
                     yield from reversed(self._jobs.run_keys(query))
@@ -212,14 +223,14 @@ class EvidenceSender:
             self._needs_scan = True
             raise
 
-    def _follow_silent(self, changed: Sequence[Run]) -> None:
+    def _follow_silent(self, changed: Sequence[StoredRun]) -> None:
         if self._silent is not None:
             for run in changed:
                 if run.phase in ENDED:
                     self._silent.forget(run.job)
             self._due.extend(self._silent.step())
 
-    def _was_open(self, upstream: Run, dependant: Run) -> bool:
+    def _was_open(self, upstream: StoredRun, dependant: StoredRun) -> bool:
         if self._silent is None or (row := self._jobs.job(upstream.job)) is None:
             return False
         return self._silent.was_open_after(upstream.job, row.partition, dependant.job, dependant.began)
@@ -280,7 +291,7 @@ class EvidenceSender:
             self._link.send(row.partition, record)
             self._count += 1
             self._sent[key] = Findings(record.basis, record.items, record.number)
-            if len(self._sent) > _MOST:  # The fold emits no entry for a job that it has evicted.
+            if len(self._sent) > _MAX_QUEUED:  # The fold emits no entry for a job that it has evicted.
                 self._sent.popitem(last=False)
         again = again and max(again, self._known + _SECOND)  # A collector can be behind log time.
         if not again:
@@ -299,15 +310,17 @@ class StepHistory:
     def __init__(self, history: History) -> None:
         self._history = history
         self._newest: dict[tuple[str, str], int] = {}
-        self._answers: dict[tuple[str, str, Member | None, int], Sequence[Run]] = {}
+        self._answers: dict[tuple[str, str, Member | None, int], Sequence[StoredRun]] = {}
 
-    def runs(self, tenant: str, series: str, span: _Span, limit: int, labels: Mapping[str, str] = {}) -> Sequence[Run]:
+    def runs(
+        self, tenant: str, series: str, span: _Span, limit: int, labels: Mapping[str, str] = {}
+    ) -> Sequence[StoredRun]:
         """Return up to `limit` runs of a series that started within `span`. Queries with labels bypass the cache."""
         if labels:
             return self._history.runs(tenant, series, span, limit, labels)
         return self._shared(tenant, series, None, span, limit, partial(self._history.runs, tenant, series))
 
-    def member_runs(self, tenant: str, series: str, member: Member, span: _Span, limit: int) -> Sequence[Run]:
+    def member_runs(self, tenant: str, series: str, member: Member, span: _Span, limit: int) -> Sequence[StoredRun]:
         """Return up to `limit` runs of one member of a series that started within `span`, from the cache if
         possible.
         """
@@ -325,8 +338,8 @@ class StepHistory:
         member: Member | None,
         span: _Span,
         limit: int,
-        search: Callable[[_Span, int], Sequence[Run]],
-    ) -> Sequence[Run]:
+        search: Callable[[_Span, int], Sequence[StoredRun]],
+    ) -> Sequence[StoredRun]:
         newest = self._newest_start(tenant, series)
         if min(span) > newest:
             return []
@@ -366,7 +379,7 @@ class Dependents:
                 self._leading.setdefault((contract.tenant, follow.series), set()).add((contract.name, follow))
         self.named = frozenset(self.downstream.keys() | self._leading.keys() | self._elsewhere.keys())
 
-    def of(self, changed: Sequence[Run]) -> Iterator[str]:
+    def of(self, changed: Sequence[StoredRun]) -> Iterator[str]:
         """Yield the keys of the runs that depend on the `changed` runs. A key may appear more than once."""
         queries: dict[RunQuery, None] = {}
         earliest: dict[_Series, int] = {}

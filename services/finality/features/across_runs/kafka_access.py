@@ -42,7 +42,8 @@ class InputLink:
         self._tickets: dict[int, str] = {}
         self._heartbeat = IntakeBeat(site.kafka, site.names.processes, EVIDENCE_BEAT)
         self.gap_within = self._ticks.gap_within
-        self._log_time, self._trusted_at = 0, 0.0
+        self._log_time = 0
+        self._trusted_at = 0.0
         self.has_ticks = site.genesis.parameters.log_time == "ticks"
 
     def contracts(self) -> list[Contract]:

@@ -3,7 +3,7 @@
 A report that a run is still open proves that its ending was not lost. Such a report usually changes nothing in the
 run's state and gets no certified entry, so it has to be found in the input log.
 
-Such a report counts for 24 hours, and only within one tenant.
+Such a report counts for 24 hours from the start of the dependent run, also for a series that another tenant shares.
 """
 
 from __future__ import annotations

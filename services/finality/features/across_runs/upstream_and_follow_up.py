@@ -16,19 +16,23 @@ from finality.core.contracts.quantity import format_duration, parse_duration
 from finality.core.event import ENDED, TRIGGER
 from finality.core.jobs.entry_flags import GAP_IN_REPORTS
 from finality.core.log.cross_run_evidence import MAY_BE_LOST, Finding
-from finality.index.runs import LATEST, History, Run
+from finality.index.runs import LATEST, History, StoredRun
 from finality.index.series_members import DAY, PACE_RUNS, Activity, Member, counts_until
 
 __all__ = ["STILL_OPEN", "HasGap", "WasOpen", "after_finding", "follow_up_finding", "no_gap", "period_start"]
 
-_FEW, _MANY = 20, 1_000  # runs
+# runs
+_FEW = 20
+_MANY = 1_000
 _ARRIVAL_SPREAD = 60 * 10**9
 _PERIODS = {"hour": "%Y%j%H%z", "day": "%Y%j", "week": "%G%V", "month": "%Y%m"}
 _LONGEST = {"hour": "1h", "day": "1d", "week": "7d", "month": "31d"}
 HasGap = Callable[[int, int], object]  # whether reports could not arrive at some time in a period
-WasOpen = Callable[[Run, Run], bool]  # whether an upstream run reported an open phase after its dependant's start
+WasOpen = Callable[
+    [StoredRun, StoredRun], bool
+]  # whether an upstream run reported an open phase after its dependant's start
 STILL_OPEN = "was still open after this run started"
-_MOST = 1_000  # runs and missed slots
+_MAX_CANDIDATES = 1_000  # runs and missed slots
 
 
 def no_gap(since: int, until: int) -> bool:
@@ -37,7 +41,7 @@ def no_gap(since: int, until: int) -> bool:
 
 
 def after_finding(
-    run: Run,
+    run: StoredRun,
     term: After,
     zone: str,
     history: History,
@@ -77,7 +81,7 @@ def after_finding(
 
 
 def follow_up_finding(
-    run: Run,
+    run: StoredRun,
     term: FollowedBy,
     condition: Predicate | None,
     target: str,
@@ -97,10 +101,8 @@ def follow_up_finding(
     if applies != "true" or missing or run.reported_end_ns is None:
         lacking = f"the label {missing[0]}" if missing else "the end of this run"
         return Finding(f"{lacking} is MISSING" if applies == "true" else f"the condition is {applies}", "", "UNKNOWN")
-    due, labels = (
-        run.reported_end_ns + parse_duration(term.within),
-        {name: run.labels[name] for name in term.same_labels},
-    )
+    due = run.reported_end_ns + parse_duration(term.within)
+    labels = {name: run.labels[name] for name in term.same_labels}
     others = history.runs(run.tenant, term.series, (run.began, LATEST), _FEW * 5, labels)
     later = [one for one in others if one.job != run.job and one.reason != "NEVER_BEGAN" and one.appeared >= run.began]
     is_elsewhere = any(one.member.instance != run.member.instance for one in later)
@@ -116,7 +118,7 @@ def follow_up_finding(
     return Finding(f"no run followed within {term.within}", "", "UNMET")
 
 
-def _is_settling_undated(run: Run, series: str, history: History) -> bool:
+def _is_settling_undated(run: StoredRun, series: str, history: History) -> bool:
     """Whether a recent run of the series has ended but has no timestamps yet.
 
     If a run's final event arrived first, its times appear only with its outcome. It may then prove to be the upstream
@@ -126,7 +128,7 @@ def _is_settling_undated(run: Run, series: str, history: History) -> bool:
     return any(map(_is_undated, recent))
 
 
-def _may_have_successor(upstream: Run, run: Run, history: History, known: int) -> bool:
+def _may_have_successor(upstream: StoredRun, run: StoredRun, history: History, known: int) -> bool:
     """Whether a newer upstream run may be among the reports that arrive together after an outage.
 
     Log time is then still at the start of the outage, so a run without timestamps can appear older than the period.
@@ -139,12 +141,12 @@ def _may_have_successor(upstream: Run, run: Run, history: History, known: int) -
     return any(map(_is_undated, newer))
 
 
-def _hides_end(run: Run) -> bool:
+def _hides_end(run: StoredRun) -> bool:
     """Whether the run has ended but its end time will only appear with its outcome. It can be in any later period."""
     return run.phase in ENDED and not (run.outcome or run.end or run.due) and bool(run.start or run.created)
 
 
-def _is_undated(run: Run) -> bool:
+def _is_undated(run: StoredRun) -> bool:
     """Whether the run has ended and has neither an outcome nor timestamps.
 
     Such a run is sorted by its entry's log time. If its own times turn out to be later, its next entry does not cause
@@ -153,7 +155,7 @@ def _is_undated(run: Run) -> bool:
     return run.phase in ENDED and not (run.outcome or run.start or run.created or run.end)
 
 
-def _may_be_lost(upstream: Run | None, run: Run, term: After, has_gap: HasGap) -> bool:
+def _may_be_lost(upstream: StoredRun | None, run: StoredRun, term: After, has_gap: HasGap) -> bool:
     """Whether a gap in the reports can explain why the upstream run is not known to have succeeded in time."""
     if upstream is None:
         return bool(has_gap(run.began - parse_duration(term.within or _LONGEST[term.period or "day"]), run.began))
@@ -163,7 +165,9 @@ def _may_be_lost(upstream: Run | None, run: Run, term: After, has_gap: HasGap) -
     return upstream.outcome == "UNPROVEN" and GAP_IN_REPORTS in upstream.marks
 
 
-def _upstream(run: Run, series: str, is_in_period: Callable[[Run], bool], since: int, history: History) -> Run | None:
+def _upstream(
+    run: StoredRun, series: str, is_in_period: Callable[[StoredRun], bool], since: int, history: History
+) -> StoredRun | None:
     """Return the upstream run, or None.
 
     The search extends a few runs before `since`, because a long run can start before the period and end in it.
@@ -171,12 +175,12 @@ def _upstream(run: Run, series: str, is_in_period: Callable[[Run], bool], since:
     start = run.began
     own = _preferred_member(run, series, history)
 
-    def runs(span: tuple[int, int], limit: int) -> Sequence[Run]:
+    def runs(span: tuple[int, int], limit: int) -> Sequence[StoredRun]:
         if own is None:
             return history.runs(run.tenant, series, span, limit)
         return history.member_runs(run.tenant, series, own, span, limit)
 
-    def candidates(*others: Run) -> list[Run]:
+    def candidates(*others: StoredRun) -> list[StoredRun]:
         return [one for one in others if one.job != run.job and one.appeared <= start and is_in_period(one)]
 
     retried = runs((start + 1, LATEST), _FEW)  # They may have appeared before this run.
@@ -189,7 +193,7 @@ def _upstream(run: Run, series: str, is_in_period: Callable[[Run], bool], since:
     return max(found, key=lambda one: (one.appeared, one.job), default=None)
 
 
-def _is_backfill(run: Run) -> bool:
+def _is_backfill(run: StoredRun) -> bool:
     """Whether the run is a backfill.
 
     Schedulers do not label catch-up runs, so a run whose slot is more than a day old also counts.
@@ -197,7 +201,7 @@ def _is_backfill(run: Run) -> bool:
     return run.labels.get(TRIGGER) == "backfill" or (bool(run.slot) and run.appeared - run.slot_ns > DAY)
 
 
-def period_start(run: Run, term: After, default_zone: str) -> int:
+def period_start(run: StoredRun, term: After, default_zone: str) -> int:
     """Return the start of the period that must contain the upstream run."""
     if term.within:
         return max(1, run.began - parse_duration(term.within))
@@ -209,14 +213,16 @@ def period_start(run: Run, term: After, default_zone: str) -> int:
     return max(1, int(moment.timestamp()) * 10**9)
 
 
-def _same_period(run: Run, term: After, default_zone: str) -> Callable[[Run], bool]:
+def _same_period(run: StoredRun, term: After, default_zone: str) -> Callable[[StoredRun], bool]:
     """Return a predicate that tests whether another run is in the period that the `after` term requires for `run`.
 
     Runs are compared by their scheduled times if both have one, so that a backfill finds its own upstream run.
     """
-    zone, pattern, start = ZoneInfo(term.zone or default_zone), _PERIODS[term.period or "day"], run.began
+    zone = ZoneInfo(term.zone or default_zone)
+    pattern = _PERIODS[term.period or "day"]
+    start = run.began
 
-    def is_in_period(other: Run) -> bool:
+    def is_in_period(other: StoredRun) -> bool:
         own = start
         end = other.reported_end_ns if other.reported_end_ns is not None else other.began
         theirs = start if _hides_end(other) else min(start, end)
@@ -234,7 +240,7 @@ def _same_period(run: Run, term: After, default_zone: str) -> Callable[[Run], bo
     return is_in_period
 
 
-def _of_upstream(upstream: Run, start: int) -> Finding | int:
+def _of_upstream(upstream: StoredRun, start: int) -> Finding | int:
     ended = upstream.reported_end_ns
     if upstream.reason == "NEVER_BEGAN":
         return Finding("its scheduled run never started", upstream.job, "UNMET")
@@ -257,7 +263,7 @@ def _span(nanoseconds: int) -> str:
     return format_duration(max(0, nanoseconds) // unit * unit)
 
 
-def _facts(run: Run) -> Facts:
+def _facts(run: StoredRun) -> Facts:
     texts = {"name": run.name, "phase": run.phase, "reason": run.reason, "word": run.word}
     numbers = {"attempts": float(run.attempts), "retries": run.attempts - 1.0} if run.attempts else {}
     for name, begin in (("run_time_ms", run.start), ("latency_ms", run.created)):
@@ -268,13 +274,13 @@ def _facts(run: Run) -> Facts:
     return Facts(texts, numbers, "LEASE_LOST" in run.marks, run.labels, metrics, is_contested, frozenset())
 
 
-def _preferred_member(run: Run, series: str, history: History) -> Member | None:
+def _preferred_member(run: StoredRun, series: str, history: History) -> Member | None:
     """Return the run's own instance if `series` was also running there when the run started, and otherwise None.
 
     The run looks for its upstream and follow-up runs in that instance.
     """
     own = Member(run.member.instance)
-    for limit in (PACE_RUNS, _MOST):
+    for limit in (PACE_RUNS, _MAX_CANDIDATES):
         runs = history.member_runs(run.tenant, series, own, (run.began, 0), limit) if own.instance else ()
         starts = _starts([other for other in runs if other.member.instance and other.job != run.job])
         if starts or len(runs) < limit:
@@ -290,5 +296,5 @@ def _preferred_member(run: Run, series: str, history: History) -> Member | None:
     return None if Activity.of(latest_start, run.began).has_aged(starts[0], counts_until(starts)) else own
 
 
-def _starts(runs: Sequence[Run]) -> list[int]:
+def _starts(runs: Sequence[StoredRun]) -> list[int]:
     return [run.began for run in runs if run.reason != "NEVER_BEGAN"]

@@ -30,7 +30,7 @@ from msgspec.structs import replace
 
 from finality.core.errors import FinalityError, Retry
 from finality.core.interfaces import Clock, GroupReader, Level, Log, SourcePartition, StepHook
-from finality.core.metrics import Figure, by_label
+from finality.core.metrics import MetricSample, by_label
 from finality.features.actions.action_file import Action
 from finality.features.actions.action_request import Order, read_order
 from finality.features.actions.http_client import Away, InDoubt
@@ -47,11 +47,11 @@ __all__ = ["Answers", "CarryOut", "Executor"]
 
 _BATCH = 500
 _PAUSES_S = (1, 2, 5, 10, 20, 30)
-_MOST_WAITING = 10_000
+_MAX_WAITING = 10_000
 _GRACE_S = 20.0
 _CHECK_VALID_MS = 20_000
 _WAITING_NS = 2 * 10**9  # between two checks of a make-up run that has to wait
-_CALM_S = 300.0  # A target's outage warning clears if no request has gone to it for this long.
+_QUIET_PERIOD_S = 300.0  # A target's outage warning clears if no request has gone to it for this long.
 CarryOut = Callable[[Action, Order, bool], Result]
 
 
@@ -117,7 +117,8 @@ class Executor:
         restored_at: int = 0,
     ) -> None:
         self._need = need or NeedCheck(lambda question: "", clock)
-        self._epoch, self._restored_at = epoch, restored_at
+        self._epoch = epoch
+        self._restored_at = restored_at
         self._reader = reader
         self._memory = memory
         self._actions = actions
@@ -170,9 +171,12 @@ class Executor:
         time.sleep(0.02)
         return all(task.running is None for task in self._tasks.values())
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the executor's metrics."""
-        return [Figure("finality_waiting_orders", len(self._tasks)), *by_label("finality_orders_total", self._counts)]
+        return [
+            MetricSample("finality_waiting_orders", len(self._tasks)),
+            *by_label("finality_orders_total", self._counts),
+        ]
 
     def close(self) -> None:
         """Wait briefly for running requests, then close. The next executor handles the unfinished ones as in doubt."""
@@ -189,7 +193,7 @@ class Executor:
 
     def _take(self) -> int:
         """Read new requests, unless too many are already waiting."""
-        if len(self._tasks) >= _MOST_WAITING:
+        if len(self._tasks) >= _MAX_WAITING:
             return 0
         records = self._reader.poll(_BATCH, 0.02 if self._tasks else 0.25)
         for place in self._reader.closed():
@@ -226,7 +230,8 @@ class Executor:
 
     def _is_wanted(self, task: _Task) -> bool:
         """Whether the request still needs work. One that was already begun is resent only if that is safe."""
-        order, known = task.order, self._started(task.order.id)
+        order = task.order
+        known = self._started(task.order.id)
         if known is None and self._predates_restore(order) and self._memory.order(order.id) is None:
             if order.ends > self._restored_at:
                 self._end(task, "in doubt", "it may have run before the site was restored; it is not sent twice")
@@ -248,7 +253,8 @@ class Executor:
 
     def _is_approved(self, task: _Task, action: Action, asking: dict[str, Done]) -> bool:
         """Whether the request is approved. Adds it to `asking` if approval has not been requested yet."""
-        order, known = task.order, self._memory.order(task.order.id)
+        order = task.order
+        known = self._memory.order(task.order.id)
         expires = (task.since + min(action.approval_ns, int(order.expires_after))) // 10**6
         needs_other = action.spec.approval is not None and action.spec.approval.second_person
         decided = self._memory.decision(order.id)
@@ -308,7 +314,8 @@ class Executor:
 
     def _action_to_run(self, task: _Task, asking: dict[str, Done]) -> Action | None:
         """Return the request's action if it may run now, or None. A request that can never run is finished here."""
-        order, known = task.order, self._started(task.order.id)
+        order = task.order
+        known = self._started(task.order.id)
         if known is not None and (known.is_over or not (task.is_ours or self._is_wanted(task))):
             del self._tasks[order.id]  # Another executor took it while it waited here.
             return None
@@ -347,7 +354,7 @@ class Executor:
                 task.is_again |= away.is_unsure
                 is_final = isinstance(away, InDoubt)
                 if not is_final:
-                    self._log.begins("target_away", f"action {order.action}: {away}", about, _CALM_S)
+                    self._log.begins("target_away", f"action {order.action}: {away}", about, _QUIET_PERIOD_S)
                 if is_final or (away.is_unsure and not may_repeat(self._actions[order.tenant, order.action])):
                     ended[ident] = self._note(task, "in doubt", answer=f"{away}; it is not sent twice")
                     continue
@@ -402,7 +409,8 @@ class Executor:
         self._say(done)
 
     def _note(self, task: _Task, state: State, request: str = "", answer: str = "") -> Done:
-        order, now = task.order, self._clock.wall_ns() // 10**6
+        order = task.order
+        now = self._clock.wall_ns() // 10**6
         known = self._memory.order(order.id)
         begun = known.begun if known is not None else now
         ended = 0 if state in ("begun", "awaiting approval") else now

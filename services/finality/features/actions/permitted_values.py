@@ -60,7 +60,8 @@ def _check_arguments(action: Action, values: Mapping[str, str]) -> None:
     target = action.target
     words = target.run[1:] if isinstance(target, LocalCommand) else target.submit if isinstance(target, Slurm) else ()
     for previous, word in zip(("", *words), words, strict=False):
-        filled, prefix = fill(word, values), word.partition("${")[0]
+        filled = fill(word, values)
+        prefix = word.partition("${")[0]
         if previous == "--" or not filled.startswith("-") or not reported_names([word]):
             continue
         completes_option = prefix == "-" or (prefix.startswith("--") and "=" not in prefix)

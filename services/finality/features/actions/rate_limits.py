@@ -22,7 +22,8 @@ class Limits:
 
     def admit(self, action: Action, now: int) -> bool:
         """Count an attempt and return True if all limits allow it. `now` is in monotonic ns."""
-        options, tenant = self._options, action.metadata.tenant
+        options = self._options
+        tenant = action.metadata.tenant
         windows = (
             (self._begun["action", tenant, action.metadata.name], options.a_minute),
             (self._begun["tenant", tenant], options.tenant_a_minute),

@@ -66,7 +66,8 @@ def executor_of(
 
     `shared` holds the resources of the host process. `tenants` finds the tenants that exist at a given time.
     """
-    context, clock = site.context, SystemClock()
+    context = site.context
+    clock = SystemClock()
     shared = shared or Shared(context, site.name)
     actions = shared.keep("executor", lambda: actions_of(context))
     notes, active = shared.notes(), shared.active_site()

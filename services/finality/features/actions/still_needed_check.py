@@ -23,7 +23,7 @@ __all__ = ["BEHIND", "UNMARKED", "WAITING", "Answerer", "NeedCheck", "Question",
 UNMARKED = "the reruns of its series come back without the mark of their request, so each would get a new budget"
 BEHIND = "the job index is behind the certified log"  # Not a verdict: the rerun waits, and is checked again.
 WAITING = "the latest run of its series has not ended"  # A make-up run waits for that, until its request expires.
-_PATIENCE_MS = 10_000
+_TIMEOUT_MS = 10_000
 _BLOCKED_S = 86_400
 _RENEW_MS = 120_000
 _EXPIRY = Expiry("5 minutes after the last write", lambda _, now: now + 300 * 10**9)
@@ -66,7 +66,8 @@ class NeedCheck:
     """
 
     def __init__(self, answer: _Answer, clock: Clock) -> None:
-        self._answer, self._clock = answer, clock
+        self._answer = answer
+        self._clock = clock
         self._blocked: dict[str, int] = {}
 
     def reason(self, question: Question) -> str | None:
@@ -75,7 +76,8 @@ class NeedCheck:
         If no answer arrives in time, the request may run. An operator's request may always run. No time limit applies
         while the job index is known to be behind.
         """
-        order, now = question.order, self._clock.wall_ns() // 10**6
+        order = question.order
+        now = self._clock.wall_ns() // 10**6
         if order.requested_by:
             return ""
         subject = f"the action {order.action} for the series {order.tenant}/{(order.series or order.name)[:128]}"
@@ -90,7 +92,7 @@ class NeedCheck:
             advice = "pass ${order} on to the rerun or set 'rerun: false', and then restart the executor"
             text = f"{subject} is stopped for a day, because {UNMARKED}; {advice}"
             FAILURES.report(ITEM_SET_ASIDE, subject, text, _BLOCKED_S)
-        return "" if reason is None and now - question.asked > _PATIENCE_MS else reason
+        return "" if reason is None and now - question.asked > _TIMEOUT_MS else reason
 
     def close(self) -> None:
         """End the alerts about blocked series."""
@@ -117,7 +119,9 @@ class Answerer:
     """Runs in the validator and answers the executors' "is this action still needed?" queries."""
 
     def __init__(self, answer: _Answer, notes: Notes, clock: Clock) -> None:
-        self._answer, self._notes, self._clock = answer, notes, clock
+        self._answer = answer
+        self._notes = notes
+        self._clock = clock
         self._answered = -1
 
     def step(self, is_catching_up: bool = False) -> None:

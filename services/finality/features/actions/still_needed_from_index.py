@@ -40,7 +40,9 @@ class IndexCheck:
     """
 
     def __init__(self, index: JobIndex, notes: Notes, clock: Clock) -> None:
-        self._index, self._notes, self._clock = index, notes, clock
+        self._index = index
+        self._notes = notes
+        self._clock = clock
         self._goals: dict[tuple[str, int], _Goal] = {}
         self._retry_at = 0
 
@@ -67,7 +69,8 @@ class IndexCheck:
 
         The offsets are fetched only once, because an index never stays at the end of a busy log.
         """
-        site, key = self._index.opened(), (question.order.id, question.asked)
+        site = self._index.opened()
+        key = (question.order.id, question.asked)
         if key not in self._goals:
             now = self._clock.monotonic_ns()
             if now < self._retry_at:

@@ -21,16 +21,16 @@ from finality.features.series.settings_lookup import Registry
 from finality.index.find_runs import RunQuery
 from finality.index.indexed_runs import IndexedRuns
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.series_members import EXPECTED, is_placeholder_key
 from finality.index.slot_keys import slot_id
 from finality.index.verdict_table import verdicts_of
 
 __all__ = ["answer_from", "later_run", "reason_to_withdraw"]
 
-_MOST_RUNS = 100
+_MAX_RUNS = 100
 _UNMARKED_RUNS = 3  # in a row
-_MOST_CHAINS = 4  # of one series at the same time
+_MAX_CHAINS = 4  # of one series at the same time
 _SKEW_MS = 5_000
 _START_MS = 30_000  # A rerun appears at most this long after the target's answer.
 
@@ -91,7 +91,7 @@ def later_run(jobs: IndexReader, order: Order) -> str:
     row = jobs.job(order.job) if DELAYED in order.labels and not order.requested_by else None
     if row is None or not (run := row.run).group:
         return ""
-    for other in IndexedRuns(jobs).runs(run.tenant, run.group, (MAX_TIME, run.began), _MOST_RUNS):
+    for other in IndexedRuns(jobs).runs(run.tenant, run.group, (MAX_TIME, run.began), _MAX_RUNS):
         is_alike = all(other.labels.get(name, value) == value for name, value in order.labels.items())
         is_later = other.began > run.began and other.reason != "NEVER_BEGAN"
         if is_alike and is_later and other.job.rpartition("/")[0] == run.job.rpartition("/")[0]:
@@ -99,7 +99,7 @@ def later_run(jobs: IndexReader, order: Order) -> str:
     return ""
 
 
-def _has_lost_rerun(run: Run, order: Order, sent: Callable[[], Iterable[Done]]) -> bool:
+def _has_lost_rerun(run: StoredRun, order: Order, sent: Callable[[], Iterable[Done]]) -> bool:
     """Whether the previously active site started a rerun whose reports this site lacks.
 
     That rerun may have succeeded.
@@ -111,10 +111,10 @@ def _has_lost_rerun(run: Run, order: Order, sent: Callable[[], Iterable[Done]]) 
     return any((run.start_ns or run.appeared) // 10**6 < done.begun - _SKEW_MS for done in earlier)
 
 
-def _run_for_slot(jobs: IndexReader, missed: Run) -> str:
+def _run_for_slot(jobs: IndexReader, missed: StoredRun) -> str:
     """Return a run that may be that of a missed slot, although no entry has joined the two yet, or ""."""
     span = (int(missed.slot or MAX_TIME), MAX_TIME)
-    for other in IndexedRuns(jobs).runs(missed.tenant, missed.group, span, _MOST_RUNS) if missed.group else ():
+    for other in IndexedRuns(jobs).runs(missed.tenant, missed.group, span, _MAX_RUNS) if missed.group else ():
         is_alike = other.contract[0] == missed.contract[0] and missed.member.overlaps(other.member)
         has_begun = other.start or other.phase == "RUNNING" or other.phase in ENDED
         if is_alike and has_begun and other.slot in ("", missed.slot) and not is_placeholder_key(other.job):
@@ -122,7 +122,7 @@ def _run_for_slot(jobs: IndexReader, missed: Run) -> str:
     return ""
 
 
-def _slot_acted_on(jobs: IndexReader, run: Run, action: str, sent: Callable[[], Iterable[Done]]) -> str:
+def _slot_acted_on(jobs: IndexReader, run: StoredRun, action: str, sent: Callable[[], Iterable[Done]]) -> str:
     """Return the key of the missed slot that a late run belongs to if `action` was already sent for that slot, or "".
 
     The slot and the run share one rerun budget. An action cannot be taken back, so a slot counts even before the
@@ -130,7 +130,7 @@ def _slot_acted_on(jobs: IndexReader, run: Run, action: str, sent: Callable[[], 
     """
     if not run.group or is_placeholder_key(run.job):
         return ""
-    latest = IndexedRuns(jobs).member_runs(run.tenant, run.group, run.member, (MAX_TIME, 0), _MOST_RUNS)
+    latest = IndexedRuns(jobs).member_runs(run.tenant, run.group, run.member, (MAX_TIME, 0), _MAX_RUNS)
     slots = {
         one.job
         for one in latest
@@ -144,7 +144,7 @@ def _slot_acted_on(jobs: IndexReader, run: Run, action: str, sent: Callable[[], 
     return ""
 
 
-def _is_named_after_slot(jobs: IndexReader, job: str, run: Run) -> bool:
+def _is_named_after_slot(jobs: IndexReader, job: str, run: StoredRun) -> bool:
     """Whether `job` is the placeholder of the run's slot.
 
     A failover can lose the job of a missed slot, but not the record of its action.
@@ -160,16 +160,16 @@ def _was_sent(done: Done) -> bool:
     return done.state == "begun" or bool(done.request)
 
 
-def _is_unmarked_rerun(jobs: IndexReader, run: Run, action: str, sent: Callable[[], Iterable[Done]]) -> bool:
+def _is_unmarked_rerun(jobs: IndexReader, run: StoredRun, action: str, sent: Callable[[], Iterable[Done]]) -> bool:
     """Detect a rerun loop, in which each recent run of the series started right after `action` ran for its predecessor.
 
     Such reruns lack the mark that links them to their request, so each would get a new budget.
     """
     if not run.group:
         return False
-    query = RunQuery(run.tenant, _MOST_CHAINS * _UNMARKED_RUNS + 1, run.group, "", 0, run.began, newest_first=True)
+    query = RunQuery(run.tenant, _MAX_CHAINS * _UNMARKED_RUNS + 1, run.group, "", 0, run.began, newest_first=True)
     latest = [row.run for row in jobs.runs(query)]
-    chains = [latest[::step][: _UNMARKED_RUNS + 1] for step in range(1, _MOST_CHAINS + 1)]
+    chains = [latest[::step][: _UNMARKED_RUNS + 1] for step in range(1, _MAX_CHAINS + 1)]
     chains = [
         chain
         for chain in chains
@@ -182,7 +182,7 @@ def _is_unmarked_rerun(jobs: IndexReader, run: Run, action: str, sent: Callable[
     return any(all(any(_has_started(done, *pair) for done in requests) for pair in pairwise(chain)) for chain in chains)
 
 
-def _has_started(done: Done, later: Run, earlier: Run) -> bool:
+def _has_started(done: Done, later: StoredRun, earlier: StoredRun) -> bool:
     """Whether the request `done`, sent for the run `earlier`, appears to have started the run `later`.
 
     A job that started again after the request was retried in place, and needs no mark.

@@ -26,8 +26,8 @@ from finality.features.agent.processes import process_of
 __all__ = ["ExecSocket"]
 
 Handler = Callable[[str, int], Mapping[str, object]]  # takes the name of the job's cgroup and the caller's process ID
-_MOST_CALLERS = 128
-_PATIENCE_S = 2.0
+_MAX_CALLERS = 128
+_TIMEOUT_S = 2.0
 
 
 class _Caller(NamedTuple):
@@ -79,7 +79,7 @@ class ExecSocket:
     def drop_silent(self) -> None:
         """Disconnect callers that have sent nothing."""
         now = time.monotonic()
-        for descriptor in [number for number, caller in self._callers.items() if now - caller.since > _PATIENCE_S]:
+        for descriptor in [number for number, caller in self._callers.items() if now - caller.since > _TIMEOUT_S]:
             self._drop(descriptor)
 
     def close(self) -> None:
@@ -104,7 +104,7 @@ class ExecSocket:
             connection, _ = self._listener.accept()
             connection.setblocking(False)
             pid, uid, _ = struct.unpack("iII", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
-            if len(self._callers) >= _MOST_CALLERS:
+            if len(self._callers) >= _MAX_CALLERS:
                 self._drop(next(iter(self._callers)))
             self._callers[connection.fileno()] = _Caller(connection, pid, uid, _birth_of(pid, uid), time.monotonic())
             self._poller.register(connection, select.EPOLLIN)

@@ -17,7 +17,7 @@ _RESOURCES = ("cpu", "memory", "io")
 _DISTURBING = {"cpu": 0.5, "memory": 0.1, "io": 0.4}  # pressure, as the mean of a minute
 _STALLING = 0.25  # memory pressure, as the mean of two seconds
 _CALM = 0.05  # memory pressure, as the mean of two seconds
-_CALM_S = 3.0
+_QUIET_PERIOD_S = 3.0
 _SAMPLES = 121  # one minute, at two a second
 
 
@@ -131,7 +131,7 @@ class Node:
             self.shortage = f"tasks waited for it {stalled:.0%} of the time"
         if least < 1.2 * self._reserve or (stalled >= _CALM and least < 2 * self._reserve):
             self._troubled_at = now
-        elif now - self._troubled_at >= _CALM_S:
+        elif now - self._troubled_at >= _QUIET_PERIOD_S:
             self.shortage = ""
 
     def _free_in(self, cgroup: Cgroup) -> float | None:

@@ -15,7 +15,7 @@ __all__ = ["History"]
 
 _WEEK_S = 7 * 86_400
 _GAP_S = 300  # A longer time without samples ends a stable period, because nothing is known about it.
-_MOST_PERIODS = 1_000
+_MAX_PERIODS = 1_000
 _LEAST_POINTS = 5
 
 
@@ -70,6 +70,6 @@ class History(msgspec.Struct):
 
     def _end_period(self, cause: str) -> None:
         if self.since is not None:
-            self.periods = [*self.periods, (self.since, self.seen)][-_MOST_PERIODS:]
+            self.periods = [*self.periods, (self.since, self.seen)][-_MAX_PERIODS:]
         self.since = None
         self.disturbance = cause

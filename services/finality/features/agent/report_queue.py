@@ -24,8 +24,8 @@ from finality.core.results.agent_reports import (
 __all__ = ["MAX_ENDED", "Entry", "Outbox"]
 
 MAX_ENDED = 1_000  # jobs whose reports are unsent
-_MOST_WITH_DECISIONS = 20  # in one request, because the API stores each one separately
-_MOST_SCRIPTS = 1_000
+_MAX_WITH_DECISIONS = 20  # in one request, because the API stores each one separately
+_MAX_SCRIPTS = 1_000
 _REFRESH_S = 60.0
 _UNKNOWN_S = 3_600.0
 _KEPT_S = 86_400.0
@@ -112,7 +112,7 @@ class Outbox:
         """The reports for the next request, those that have waited longest first."""
         due = [entry for entries in (self.watched, self.ended) for entry in entries if entry.due <= wall]
         chosen = nsmallest(MAX_JOBS, due, key=lambda entry: (entry.due, not entry.gone_at, entry.seen))
-        later = [entry for entry in chosen if entry.has_new_decisions][_MOST_WITH_DECISIONS:]
+        later = [entry for entry in chosen if entry.has_new_decisions][_MAX_WITH_DECISIONS:]
         self._asked = [(entry, entry.changes) for entry in chosen if entry not in later]
         return tuple(
             JobReport(
@@ -161,5 +161,5 @@ class Outbox:
         if entry.script:
             self._scripts.pop(entry.script, None)
             self._scripts[entry.script] = answer.policy
-            if len(self._scripts) > _MOST_SCRIPTS:
+            if len(self._scripts) > _MAX_SCRIPTS:
                 del self._scripts[next(iter(self._scripts))]

@@ -11,7 +11,7 @@ from contextlib import ExitStack
 
 from msgspec.structs import replace
 
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.results.agent_reports import Action, AgentReport, Intervention
 from finality.features.agent.api_link import ApiLink
 from finality.features.agent.cgroups import read, root_cgroup
@@ -93,31 +93,31 @@ class Agent:
             self._tick_at = max(self._tick_at + _TICK_S, now + _TICK_S / 2)
             self._tick(now)
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The metrics. Another thread calls this."""
         jobs = self._jobs.all()
         pressure = self._node.pressure(20)
         kinds = Counter(job.entry.reference.kind for job in jobs)
         shares = {"cpu": pressure.cpu, "memory": pressure.memory, "io": pressure.io}
         return [
-            *(Figure("finality_agent_jobs", kinds[kind], (kind,)) for kind in ("script", "pod", "slurm")),
+            *(MetricSample("finality_agent_jobs", kinds[kind], (kind,)) for kind in ("script", "pod", "slurm")),
             *(
-                Figure("finality_agent_pressure_ratio", value, (name,))
+                MetricSample("finality_agent_pressure_ratio", value, (name,))
                 for name, value in shares.items()
                 if value is not None
             ),
             *(
-                Figure("finality_agent_interventions_total", n, (name,))
+                MetricSample("finality_agent_interventions_total", n, (name,))
                 for name, n in list(self._interventions.items())
             ),
-            Figure("finality_agent_frozen_jobs", sum(map(self._is_frozen, jobs))),
-            Figure("finality_agent_short_of_memory", bool(self._node.shortage)),
-            Figure("finality_agent_oom_kills_total", self._jobs.totals["oom_kills"]),
-            Figure("finality_agent_write_errors_total", self._jobs.totals["write_errors"]),
-            Figure("finality_agent_ebpf", self._probe is not None),
-            Figure("finality_agent_api_failing", self._pause_s > 0),
-            Figure("finality_agent_unsent_reports", self._outbox.unsent),
-            Figure("finality_agent_dropped_reports_total", self._outbox.dropped),
+            MetricSample("finality_agent_frozen_jobs", sum(map(self._is_frozen, jobs))),
+            MetricSample("finality_agent_short_of_memory", bool(self._node.shortage)),
+            MetricSample("finality_agent_oom_kills_total", self._jobs.totals["oom_kills"]),
+            MetricSample("finality_agent_write_errors_total", self._jobs.totals["write_errors"]),
+            MetricSample("finality_agent_ebpf", self._probe is not None),
+            MetricSample("finality_agent_api_failing", self._pause_s > 0),
+            MetricSample("finality_agent_unsent_reports", self._outbox.unsent),
+            MetricSample("finality_agent_dropped_reports_total", self._outbox.dropped),
         ]
 
     def close(self) -> None:
@@ -212,7 +212,7 @@ class Agent:
                 self._pause_s = 0.0
                 self._outbox.answered(reply.answers, time.time())
             else:
-                SERVICE_LOG.begins("api_away", reply.trouble, calm_s=3 * _LONGEST_PAUSE_S)
+                SERVICE_LOG.begins("api_away", reply.trouble, quiet_period_s=3 * _LONGEST_PAUSE_S)
                 self._pause_s = min(2 * self._pause_s or 1.0, _LONGEST_PAUSE_S)
                 self._paused_until = now + self._pause_s
                 if reply.is_rejected:

@@ -75,7 +75,7 @@ class StateFile:
             (fresh := self._path.with_suffix(".new")).write_bytes(msgspec.json.encode(state))
             fresh.replace(self._path)
         except OSError as error:
-            SERVICE_LOG.begins("state_not_saved", f"cannot write {self._path}: {error.strerror}", calm_s=120.0)
+            SERVICE_LOG.begins("state_not_saved", f"cannot write {self._path}: {error.strerror}", quiet_period_s=120.0)
 
     def close(self) -> None:
         """Release the lock."""

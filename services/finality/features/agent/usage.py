@@ -22,7 +22,7 @@ _IO = {  # The patterns of version 1 and version 2, which find a device and its 
 _PEAK = "peak_memory_bytes"
 _LEVELS = ("memory_limit_bytes", "over_memory_limit")
 _BUSY = 0.001  # Less than this share of a core is what the timers of a blocked runtime use.
-_MOST_PROCESSES = 64  # whose writes are read from /proc
+_MAX_PROCESSES = 64  # whose writes are read from /proc
 
 
 class Usage:
@@ -88,7 +88,7 @@ class Usage:
             return True
         if has_probe or not cpu_s:
             return False
-        counts = [field(read(f"/proc/{pid}/io"), b"wchar:") for pid in self._cgroup.members()[:_MOST_PROCESSES]]
+        counts = [field(read(f"/proc/{pid}/io"), b"wchar:") for pid in self._cgroup.members()[:_MAX_PROCESSES]]
         before, self._written = self._written, None if None in counts or not counts else sum(filter(None, counts))
         return before is None or before != self._written
 

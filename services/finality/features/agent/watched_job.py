@@ -16,7 +16,7 @@ from finality.features.agent.usage import Usage
 
 __all__ = ["WatchedJob"]
 
-_MOST_CODES = 6
+_MAX_CODES = 6
 _REMOTE_CHECKS = 3  # in a row, so that a short migration is no loss of locality
 
 
@@ -97,7 +97,7 @@ class WatchedJob:
         found["last_active_at"] = time.time() - (now - self.active_at)
         if self.is_probed_fully or self.write_errors:
             found["write_errors"] = self.write_errors
-        for code in sorted(self.errors, key=lambda code: -self.errors[code])[:_MOST_CODES]:
+        for code in sorted(self.errors, key=lambda code: -self.errors[code])[:_MAX_CODES]:
             found[f"write_errors_{errno.errorcode.get(code, code)}"] = self.errors[code]
         if self.frozen_s:
             found["frozen_seconds"] = self.frozen_s

@@ -60,7 +60,7 @@ class WatchedJobs:
         """Whether the agent may watch one more job."""
         if len(self.own) + len(self.foreign) < MAX_WATCHED:
             return True
-        SERVICE_LOG.begins("too_many_jobs", f"the agent watches at most {MAX_WATCHED} jobs", calm_s=60.0)
+        SERVICE_LOG.begins("too_many_jobs", f"the agent watches at most {MAX_WATCHED} jobs", quiet_period_s=60.0)
         return False
 
     def watch_writes(self, parent: Cgroup) -> bool:

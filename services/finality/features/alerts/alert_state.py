@@ -53,7 +53,8 @@ NAMED_SERIES = 50
 _MEMORY_MS = 30 * 86_400_000
 _ITEMS = 5  # unmet requirements shown per job
 _LONGEST = 60  # characters shown per value
-_NAME, _TEXT = 120, 300
+_NAME = 120
+_TEXT = 300
 _LINK = re.compile(r"https?://[!#-;=?-\[\]-_a-z~]{1,1016}")  # nothing that could end a link in a chat message
 _FOR_PEOPLE = ("zone", "gist", "downstream", "wordings")
 UNFINISHED = "had not finished"  # describes an upstream run that is still open
@@ -292,7 +293,9 @@ class StoredAlert(msgspec.Struct, omit_defaults=True):
 
     def add(self, problem: Problem, now: int, quiet: int) -> bool:
         """Add a job's problem, and open the alert if necessary. Return False if the problem was already known."""
-        name, since, place = short_name(problem.job), problem.since // 10**6, fingerprint(problem)
+        name = short_name(problem.job)
+        since = problem.since // 10**6
+        place = fingerprint(problem)
         if name in self.jobs or (self.cause in ENDINGS and self.gone.get(name) == place):
             return False
         if problem.is_repeat and name in self.gone:
@@ -332,7 +335,8 @@ class StoredAlert(msgspec.Struct, omit_defaults=True):
             return False
         self._forget(over)
         self.jobs = {name: place for name, place in self.jobs.items() if name in names}
-        self.worst, self.more = tuple(row for row in self.worst if short_name(row.job) in names), more
+        self.worst = tuple(row for row in self.worst if short_name(row.job) in names)
+        self.more = more
         if not self.count:
             self.emptied = now
         return True
@@ -376,8 +380,13 @@ class StoredAlert(msgspec.Struct, omit_defaults=True):
         """End the open alert for the reason `why`, and clear its jobs."""
         self.dismissal = dismissal
         self._forget(self.jobs)
-        self.turn, self.ended, self.why = self.turn + 1, now, why
-        self.jobs, self.worst, self.more, self.members = {}, (), 0, ()
+        self.turn = self.turn + 1
+        self.ended = now
+        self.why = why
+        self.jobs = {}
+        self.worst = ()
+        self.more = 0
+        self.members = ()
 
     def open(self, new_id: str, now: int, quiet: int) -> None:
         """Open the alert. It keeps its old ID if it reopens within `quiet`, or if a receiver may still consider it
@@ -386,9 +395,14 @@ class StoredAlert(msgspec.Struct, omit_defaults=True):
         is_known = any(told.open or told.how == "doubtful" for told in self.told.values())
         self.returned = self.turn > 0 and (now - self.ended < quiet or is_known)
         if not self.returned:
-            self.id, self.told, self.faults = new_id, {}, {}
+            self.id = new_id
+            self.told = {}
+            self.faults = {}
             self.restored = 0
-        self.turn, self.opened, self.held, self.covered = self.turn + 1, now, False, ()
+        self.turn = self.turn + 1
+        self.opened = now
+        self.held = False
+        self.covered = ()
         self.summary = self.incident = ""
         self.root_profile = None
         self.is_root_ok = False

@@ -155,6 +155,8 @@ def _service(url: str) -> apprise.NotifyBase:
             "Apprise does not accept the url, or its service needs a package that is not installed; check it with "
             "'apprise --dry-run -vv -b test URL'"
         )
+    if service.overflow_mode == apprise.OverflowMode.UPSTREAM and "overflow=" not in url.lower():
+        service.overflow_mode = apprise.OverflowMode.TRUNCATE  # The service could refuse a longer message.
     return service
 
 

@@ -12,7 +12,7 @@ import msgspec
 
 from finality.clock import NS_PER_MS
 from finality.core.interfaces import Clock
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.note_collections import Collection
 from finality.core.notes import Notes
 from finality.features.alerts.http_post import Answer, receiver_route
@@ -150,9 +150,9 @@ class ChangeSender:
         for receiver in self._receivers:
             receiver.step(now_ms)
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return how many changes wait for each receiver."""
-        return [Figure("finality_unsent_changes", len(one.waiting), (one.name,)) for one in self._receivers]
+        return [MetricSample("finality_unsent_changes", len(one.waiting), (one.name,)) for one in self._receivers]
 
     def close(self) -> None:
         """Close the channels."""

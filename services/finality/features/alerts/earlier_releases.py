@@ -13,7 +13,7 @@ from datetime import datetime
 from finality.clock import NS_PER_S
 from finality.core.contracts.quantity import parse_duration
 from finality.features.schedules.missed_slot_facts import Awaited, MissedSlot
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = ["is_missed_slot", "missed_slot_of", "parts_of_text"]
 
@@ -23,7 +23,7 @@ _AWAITED: dict[str, Awaited] = {"ended": "ended", "succeeded": "succeeded"}
 _PROBE = "its probe says: "
 
 
-def missed_slot_of(run: Run) -> MissedSlot:
+def missed_slot_of(run: StoredRun) -> MissedSlot:
     """Decode the placeholder of a missed slot that lacks the metrics of `missed_slot_facts.py`."""
     slot = MissedSlot(lacks_start="had no start time" in run.message, had_other_run="another run" in run.message)
     with suppress(ValueError):

@@ -17,7 +17,7 @@ from finality.features.alerts.outbox.miss_records import MAX_MISSES, MISSES, Mis
 from finality.features.alerts.silences import SILENCES
 from finality.features.series.settings_lookup import Registry
 from finality.index.launched_spark_runs import is_left_to_launcher
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = ["MISSES_OF_JOB", "JobNotifications", "Notification", "notifications_of"]
 
@@ -51,7 +51,9 @@ class JobNotifications(msgspec.Struct):
     notifications: list[Notification]
 
 
-def notifications_of(run: Run, partition: int, position: int, notes: Notes, max_age: str, now: int) -> JobNotifications:
+def notifications_of(
+    run: StoredRun, partition: int, position: int, notes: Notes, max_age: str, now: int
+) -> JobNotifications:
     """Explain a job's notifications.
 
     `run` is the job's latest entry, at `position` as in `Mark.number`. `now` is in ns UTC.
@@ -82,7 +84,7 @@ def notifications_of(run: Run, partition: int, position: int, notes: Notes, max_
     return JobNotifications(run.job, run.miss, "This run missed its contract.", [row])
 
 
-def _unrecorded(run: Run, is_processed: bool, max_age: str) -> Notification:
+def _unrecorded(run: StoredRun, is_processed: bool, max_age: str) -> Notification:
     """Explain a miss that has no record. Imported misses get none, because their entries identify them as history."""
     age = parse_written_duration(max_age)
     arrived = (run.stored or run.time) if is_processed else ""
@@ -97,7 +99,8 @@ def _unrecorded(run: Run, is_processed: bool, max_age: str) -> Notification:
 
 
 def _receipt(name: str, receipt: Receipt, miss: Miss, notes: Notes, now: int) -> Notification:
-    alert, (state, at, detail) = ALERTS.get(notes, miss.carrier, now), msgspec.structs.astuple(receipt)
+    alert = ALERTS.get(notes, miss.carrier, now)
+    (state, at, detail) = msgspec.structs.astuple(receipt)
     silence = SILENCES.get(notes, detail, now) if state == "silenced" else None
     knows = f"knew by {moment(at)}" if at else "knows"
     texts = {

@@ -24,6 +24,7 @@ from finality.features.alerts.outbox.miss_table import MissTable
 from finality.features.alerts.redacted import redacted_alert
 from finality.features.alerts.run_description import in_past_tense
 from finality.features.alerts.silences import SILENCES, Silence, silence_of_alert
+from finality.features.alerts.title import title_of
 from finality.features.series.profile import Profile
 from finality.features.series.settings_lookup import Registry
 from finality.index.series_members import is_placeholder_key
@@ -86,7 +87,8 @@ class Listing:
 
     def alerts(self, now: int) -> list[Listed]:
         """Return the open alerts, newest first. `now` is in ms UTC."""
-        silences, found = dict(self.silences.items()), _OPEN.get(self._notes, True, self._now)
+        silences = dict(self.silences.items())
+        found = _OPEN.get(self._notes, True, self._now)
         requests = {(ident, one.opened) for ident, one in CLOSINGS.all(self._notes, self._now).items()}
         closed = {row.id for row in found.values() if (row.id, row.opened) in requests}
         rows = [row for row in _newest_first(found) if row.id not in closed and row.summary not in closed]
@@ -138,7 +140,7 @@ def alert_row(row: Listed) -> dict[str, Any]:
         "opened": iso(alert.opened),
         "silence": row.silence,
         "worst": list(map(_job_row, alert.worst)),
-        "title": news.title,
+        "title": title_of(news),
         "root": root and _job_row(root),
         "error": news.subject.error if news.subject else "",
         "affected": list(alert.affected),

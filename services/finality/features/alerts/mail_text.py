@@ -5,8 +5,10 @@ from __future__ import annotations
 from textwrap import indent
 
 from finality.features.alerts.alert_state import BrokenJob
-from finality.features.alerts.notification import AlertNotification, brief_of
+from finality.features.alerts.brief import brief_of
+from finality.features.alerts.notification import AlertNotification
 from finality.features.alerts.problem import NOTICES
+from finality.features.alerts.title import title_of
 
 __all__ = ["mail_text"]
 
@@ -16,7 +18,7 @@ def mail_text(news: AlertNotification) -> str:
     facts = news.change.lines if news.change else _lines([row for row in brief_of(news) if row[0] != "Also"])
     links = _lines([("Runbook", news.runbook), ("Open in Finality", news.link)])
     runs = () if news.cause in NOTICES or news.mark else _newest_first(news.jobs)
-    paragraphs = [news.title, "\n".join([*facts, *links]), *(_run(news, job) for job in runs)]
+    paragraphs = [title_of(news), "\n".join([*facts, *links]), *(_run(news, job) for job in runs)]
     return "\n\n".join(filter(None, paragraphs))
 
 

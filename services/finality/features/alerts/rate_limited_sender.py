@@ -162,14 +162,14 @@ class _Sender:
         self._has_failed = False
         self._turns: dict[str, int] = {}  # when each tenant was last served
         self._paces: dict[str, int] = {}  # the earliest time of the next request with each key; see `Post.pace`
-        self._sent_at: deque[int] = deque(maxlen=kind.rhythm.budget.free if kind.rhythm.budget else 0)
+        self._sent_at: deque[int] = deque(maxlen=kind.send_policy.budget.free if kind.send_policy.budget else 0)
 
     def is_queued(self, channel: Channel) -> bool:
         with self._lock:
             return any(request[0] is channel for request in self._queue)
 
     def free_requests(self) -> int:
-        budget = self._kind.rhythm.budget
+        budget = self._kind.send_policy.budget
         with self._lock:
             return budget.free - sum(self._now_ms() - at < budget.window for at in self._sent_at) if budget else 0
 
@@ -232,7 +232,7 @@ class _Sender:
         if answer.after_s is not None:
             return round(answer.after_s * MS_PER_S)
         if answer.status == 429:
-            return max(retry_pause_ms(self._last_attempt, answer), self._kind.rhythm.calm)
+            return max(retry_pause_ms(self._last_attempt, answer), self._kind.send_policy.throttle_pause_ms)
         return _FAILED_GAP_MS
 
     def _send_next(self) -> None:
@@ -251,11 +251,11 @@ class _Sender:
         self._turns[request[0].tenant] = max(self._turns.values(), default=0) + 1
         self._paces[post.pace[0]] = now + post.pace[1]
         self._sent_at.append(now)
-        self._not_before_ms = max(now + self._kind.rhythm.gap, self._budget_allows_at())
+        self._not_before_ms = max(now + self._kind.send_policy.min_interval_ms, self._budget_allows_at())
         self._postman.give(post)
 
     def _budget_allows_at(self) -> int:
-        budget = self._kind.rhythm.budget
+        budget = self._kind.send_policy.budget
         if budget is None or len(self._sent_at) < budget.free:
             return 0
         return min(self._sent_at[0] + budget.window, self._sent_at[-1] + budget.gap)

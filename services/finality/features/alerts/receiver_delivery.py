@@ -34,7 +34,7 @@ __all__ = ["GIVEN_UP_MS", "Line", "ReceiverHealth"]
 
 _ANALYSED = 5  # Finding a top cause can take a second, so only the first alerts of a batch get one.
 _TOO_LARGE = 413
-_CALM_S = 300.0  # A fault counts as over after this time, which is longer than any pause.
+_QUIET_PERIOD_S = 300.0  # A fault counts as over after this time, which is longer than any pause.
 
 
 class ReceiverHealth(NamedTuple):
@@ -105,7 +105,7 @@ class Line:
         self._clock = clock
         self._failed = SetAside(f"the notification to {name} about", clock)
         self._threads = threads
-        self._must_recall = kind.rhythm.budget is not None
+        self._must_recall = kind.send_policy.budget is not None
         self._requests: list[_Request] = []
         self._prepared: Post | None = None
         self._pauses: dict[str, _Pause] = {}  # They use the monotonic clock, in ms.
@@ -171,7 +171,7 @@ class Line:
             with self._failed.guard(alert.title):
                 news = self._news(alert, request.message, has_top_cause=len(batch) < _ANALYSED)
                 news = complete(request.ident, news, request.message)
-                news = news.for_people(self.only_tenant) if self._kind.rhythm.is_human else news
+                news = news.for_people(self.only_tenant) if self._kind.send_policy.is_human else news
                 batch.append((self._with_stray_request(request), news))
         self._requests = self._render(alerts, batch, now)
         return {one.ident for one in self._requests if self._mark_as_leaving(alerts[one.ident], one)}
@@ -275,7 +275,7 @@ class Line:
         if not is_repeat(before, message):
             alert.told[self.name] = replace(message, how="doubtful")
             return True
-        if before is not None and message.open and self._kind.rhythm.is_reopened:
+        if before is not None and message.open and self._kind.send_policy.is_reopened:
             alert.told[self.name] = replace(before, has_stray_request=True)  # The response can clear this flag again.
             return True
         return False
@@ -307,12 +307,12 @@ class Line:
         """
         due = []
         has_work = False
-        rhythm = self._kind.rhythm
+        send_policy = self._kind.send_policy
         tick = self._tick()
         self._pauses = {ident: pause for ident, pause in self._pauses.items() if ident in alerts}
         for ident, alert in alerts.items():
             told = alert.told.get(self.name)
-            message = next_message(alert, told, backlog(ident), rhythm, now, self.renewed, ident in acknowledged)
+            message = next_message(alert, told, backlog(ident), send_policy, now, self.renewed, ident in acknowledged)
             if message is None or self._failed.is_waiting(alert.title):
                 continue
             has_work = True
@@ -321,7 +321,9 @@ class Line:
             if pause.until <= tick:
                 last = told.at if told is not None and told.how == "taken" and is_repeat(told, message) else 0
                 urgency = (pause.until, last, alert.opened, ident)
-                due.append((urgency, pause.batch or rhythm.batch, _Request(ident, told, message, pause.attempts + 1)))
+                due.append(
+                    (urgency, pause.batch or send_policy.batch, _Request(ident, told, message, pause.attempts + 1))
+                )
         if not has_work:
             self.failure = None
         if not due:
@@ -342,7 +344,7 @@ class Line:
     def _with_stray_request(self, request: _Request) -> _Request:
         """Carry `has_stray_request` over to the next message if an earlier, unanswered opening may still arrive."""
         before = request.before
-        if before is None or not self._kind.rhythm.is_reopened:
+        if before is None or not self._kind.send_policy.is_reopened:
             return request
         pause = self._pauses.get(request.ident, _Pause())
         is_unanswered = before.open and before.how == "doubtful" and not pause.was_answered
@@ -360,7 +362,7 @@ class Line:
         if _is_retried(answer, verdict):
             reason = f"it responded with {answer.status} {answer.text}".rstrip() if answer.status else answer.text
             text = f"receiver {self.name} is not accepting job alerts: {reason}"
-            self._log.begins("alerts_not_sent", text, self.name, _CALM_S, receiver=self.name)
+            self._log.begins("alerts_not_sent", text, self.name, _QUIET_PERIOD_S, receiver=self.name)
         else:
             self._log.ends("alerts_not_sent", about=self.name)
 

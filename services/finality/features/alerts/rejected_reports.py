@@ -12,7 +12,7 @@ from finality.calendar.compiled import is_rolling, schedule_of
 from finality.core.contracts.document import Expect
 from finality.core.note_collections import Collection, after_days
 from finality.core.notes import Notes
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = ["last_rejection", "record_rejection", "rejection_hint"]
 
@@ -47,7 +47,7 @@ def record_rejection(notes: Notes, now: int) -> None:
         _REJECTIONS.put(notes, _KEY, _Rejection(now // 10**6), now)
 
 
-def rejection_hint(run: Run, expect: Expect | None, notes: Notes, now: int) -> str:
+def rejection_hint(run: StoredRun, expect: Expect | None, notes: Notes, now: int) -> str:
     """Return a remark if `run` is a missed slot whose report may have been rejected, or "".
 
     Neither the sender nor the exact time of a rejection is known, so the remark claims neither.

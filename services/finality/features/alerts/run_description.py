@@ -16,7 +16,7 @@ from finality.features.alerts import earlier_releases
 from finality.features.alerts.time_format import Wording, to_second
 from finality.features.alerts.unmet_requirement_text import NO_ENDING, not_ended_by, unmet_wordings
 from finality.features.schedules.missed_slot_facts import MissedSlot, missed_slot_in
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = [
     "as_clause",
@@ -46,7 +46,7 @@ _PAST_TENSE = {
 _HOST_LABELS = ("host", "hostname", "node")
 
 
-def state_of(run: Run) -> str:
+def state_of(run: StoredRun) -> str:
     """Return the state that the dashboard shows. A failed run stays failed, not overdue, while its rerun is open."""
     if run.standing_failure is None or run.state != "overdue":
         return run.state
@@ -55,12 +55,12 @@ def state_of(run: Run) -> str:
     return {"VIOLATED": "failed", "EXPIRED": "expired"}.get(run.miss, "unproven")
 
 
-def missed_slot_of(run: Run) -> MissedSlot:
+def missed_slot_of(run: StoredRun) -> MissedSlot:
     """Return what the placeholder of a missed slot has waited for."""
     return missed_slot_in(run.metrics) or earlier_releases.missed_slot_of(run)
 
 
-def what_happened(run: Run) -> Wording:
+def what_happened(run: StoredRun) -> Wording:
     """Return a verb phrase for what happened to a failed or missed run, such as "timed out"."""
     if run.reason == "NEVER_BEGAN":
         is_timed = run.slot and not missed_slot_of(run).interval_ns
@@ -73,7 +73,7 @@ def in_past_tense(what: str) -> str:
     return _PAST_TENSE.get(what, what)
 
 
-def what_missed(run: Run) -> Wording:
+def what_missed(run: StoredRun) -> Wording:
     """Describe the run's most important unmet requirement, or return () if the run has only reported a failure."""
     if run.reason == "NEVER_BEGAN":
         return _missed_slot(missed_slot_of(run))
@@ -92,7 +92,7 @@ def what_missed(run: Run) -> Wording:
     return clause
 
 
-def unmet_of(run: Run) -> list[Wording]:
+def unmet_of(run: StoredRun) -> list[Wording]:
     """Describe each unmet requirement of a run. Return [] if it never started or its expected values are not loaded."""
     if not (run.delta and run.due and run.expected) or run.reason == "NEVER_BEGAN":
         return []
@@ -101,12 +101,12 @@ def unmet_of(run: Run) -> list[Wording]:
     return [clause for clause in (what_missed(run), *others) if clause]
 
 
-def host_of(run: Run) -> str:
+def host_of(run: StoredRun) -> str:
     """Return the host on which the run ran, or "" if its source does not report one."""
     return next((run.labels[name] for name in _HOST_LABELS if run.labels.get(name)), "")
 
 
-def instance_of(run: Run) -> str:
+def instance_of(run: StoredRun) -> str:
     """Format a run's instance and `splitBy` labels, leaving out the default instance and labels that repeat
     its host.
     """
@@ -124,7 +124,7 @@ def _missed_slot(slot: MissedSlot) -> Wording:
     return clause
 
 
-def _deadline_ns(run: Run) -> int:
+def _deadline_ns(run: StoredRun) -> int:
     """When the run had to end, or 0 if a further attempt has made that uncertain.
 
     As in the state machine, the deadline of a scheduled run counts from its slot.

@@ -19,7 +19,7 @@ from msgspec.structs import replace
 from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import DependencyError
 from finality.core.interfaces import Clock
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.note_collections import Derived
 from finality.core.notes import Followed
 from finality.features.alerts.acknowledgements import ACKNOWLEDGEMENTS
@@ -57,7 +57,7 @@ __all__ = ["GIVEN_UP_MS", "Alerting"]
 _CURSOR_NS = 5 * 10**9
 _CLOSE_S = 5.0
 _HANDOVER_S = 2.0
-_CALM_S = 30.0
+_QUIET_PERIOD_S = 30.0
 _FOLLOW_MS = 5_000  # How often the live messages of open alerts are compared with their misses.
 _NOTHING = Backlog()
 _P = ParamSpec("_P")
@@ -272,7 +272,7 @@ class Alerting:
         self._last_step = now
         if self._followed.trouble:
             text = f"cannot write to the notes topic: {self._followed.trouble}"
-            SERVICE_LOG.begins("notes_not_written", text, calm_s=_CALM_S)
+            SERVICE_LOG.begins("notes_not_written", text, quiet_period_s=_QUIET_PERIOD_S)
         elif self._clock.monotonic_ns() - self._cursors_at >= _CURSOR_NS:
             self._store_cursors()
 
@@ -309,14 +309,16 @@ class Alerting:
         """Move a partition's cursor to the log position `number`, without a chain hash."""
         self.move_cursor(partition, Mark(number))
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The metrics. Any thread may call this."""
         alerts = ALERTS.all(self._notes, self._clock.wall_ns()).values()
         counts = Counter(alert.cause for alert in alerts if alert.is_open and not alert.is_summary)
-        found = [Figure("finality_job_alerts", counts[cause], (cause,)) for cause in CAUSES]
+        found = [MetricSample("finality_job_alerts", counts[cause], (cause,)) for cause in CAUSES]
         for line in self._lines:
             results = sorted(dict(line.sent).items())
-            found += [Figure("finality_alert_requests_total", times, (line.name, result)) for result, times in results]
+            found += [
+                MetricSample("finality_alert_requests_total", times, (line.name, result)) for result, times in results
+            ]
         return found
 
     @_locked

@@ -24,7 +24,8 @@ from finality.outbound.proxy_and_tls import Route
 __all__ = ["Reply", "smtp_post"]
 
 _LOOPBACK = ("127.0.0.1", "localhost", "::1")
-_CONTINUE, _AUTHENTICATED = 334, 235
+_CONTINUE = 334
+_AUTHENTICATED = 235
 _LOGIN_REQUIRED = (530, 534, 535, 538)
 _ENHANCED_CODE = re.compile(r"\s*#?5\.(\d{1,3}\.\d{1,3})\b")
 _BAD_RECIPIENT_OR_MESSAGE = re.compile(r"1\.(?:[1-46]|10)|2\.[1-3]|3\.4|6\.\d+")

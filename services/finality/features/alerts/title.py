@@ -8,19 +8,16 @@ open against flapping, and the next failure is then sent.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from finality.core.contracts.format_durations import rounded_duration
 from finality.core.plurals import counted
 from finality.features.alerts.alert_state import KNOWN, BrokenJob
+from finality.features.alerts.notification import AlertNotification
 from finality.features.alerts.problem import ENDINGS, NOTICES
-from finality.features.alerts.run_description import as_clause, in_past_tense
+from finality.features.alerts.run_description import as_clause, in_past_tense, one_line
 
-if TYPE_CHECKING:
-    from finality.features.alerts.notification import AlertNotification
+__all__ = ["current_title_of", "title_of", "title_parts_of"]
 
-__all__ = ["title_of"]
-
+_MAX_PART = 700  # characters
 _STATES = {  # what is said of one job, and of several
     "VIOLATED": ("missed the contract", "missed the contract"),
     "EXPIRED": ("timed out", "timed out"),
@@ -38,8 +35,26 @@ _WITHOUT_RECOVERY = {"aged": "Aged out without a recovery", "closed": "Closed by
 _NOTICE_ENDINGS = _WITHOUT_RECOVERY | {"aged": "This notice has expired"}
 
 
-def title_of(news: AlertNotification) -> list[str]:
-    """Return a notification's title as a list of parts, of which those at odd positions are user-supplied text."""
+def title_of(news: AlertNotification) -> str:
+    """Return the title as one line without markup."""
+    return "".join(title_parts_of(news))
+
+
+def current_title_of(news: AlertNotification) -> str:
+    """Return the title for human readers, which says so if the root-cause job has recovered.
+
+    Receivers for programs use it, while their other fields still describe the root.
+    """
+    return title_of(news.led_by_failing_job())
+
+
+def title_parts_of(news: AlertNotification) -> list[str]:
+    """Return the title as a list of parts, of which those at odd positions are user-supplied text."""
+    first, *rest = _uncut_parts(news)
+    return [one_line(part, _MAX_PART) for part in (news.mark + first, *rest)]
+
+
+def _uncut_parts(news: AlertNotification) -> list[str]:
     if news.mark:
         return ["this is a sample alert" if news.is_open else "Resolved: the sample alert has ended"]
     if news.bulletin is not None:

@@ -16,7 +16,9 @@ __all__ = ["TopCauses"]
 
 _MANY = 5  # runs in an alert, or series in a summary
 _BEFORE_MS = 3_600_000  # Runs from this long before the alert are compared too.
-_MOST_RUNS, _MOST_S = 5_000, 1.0  # The validator's loop waits for the analysis.
+# The validator's loop waits for the analysis.
+_MAX_RUNS = 5_000
+_MAX_S = 1.0
 _LONGEST = 80  # characters of a cause
 _KEPT = 1_000
 
@@ -52,7 +54,7 @@ class TopCauses:
         since = min([alert.opened, *(job.since for job in alert.worst)]) - _BEFORE_MS
         contract = "" if alert.is_summary else alert.contract
         query = JobQuery(tenant=alert.tenant, contract=contract, series=alert.series, since=max(since, 0) * 10**6)
-        report = indexed_report(self._jobs(), query, _MOST_RUNS, _MOST_S)
+        report = indexed_report(self._jobs(), query, _MAX_RUNS, _MAX_S)
         for cause in report.causes:
             if cause.when.keys() != {"since", "until"}:  # The alert itself already says when the runs failed.
                 text = one_line(cause.text, _LONGEST)

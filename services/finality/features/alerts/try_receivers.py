@@ -64,7 +64,7 @@ def try_receivers(options: AlertOptions, name: str = "") -> Iterator[Tried]:
         for message in ("opened", "resolved"):
             now = time.time_ns() // 10**6
             if message == "resolved":
-                time.sleep(max(kind.rhythm.gap, kind.post(news, now).pace[1]) / 1000)
+                time.sleep(max(kind.send_policy.min_interval_ms, kind.post(news, now).pace[1]) / 1000)
                 now = max(time.time_ns() // 10**6, opened + 1)
                 news = news._replace(turn=2, is_open=False, ended=now)
             answer = post_test(kind.post(news, now), route)

@@ -38,7 +38,8 @@ class BucketStore:
         prefix = (parts[2] or "").strip("/")
         self.location = options.location
         self._options = options
-        self._bucket, self._prefix = parts[1], f"{prefix}/" if prefix else ""
+        self._bucket = parts[1]
+        self._prefix = f"{prefix}/" if prefix else ""
 
     @cached_property
     def _client(self) -> Any:

@@ -14,7 +14,7 @@ from finality.features.archive.layout import Span, Stream, Track, control_of, st
 from finality.features.archive.notes_topic_copy import note_tracks
 from finality.features.archive.store import Store, open_store
 from finality.options import ArchiveOptions
-from finality.verify.history import Run, Stored, verify_history
+from finality.verify.history import LogRange, Stored, verify_history
 
 __all__ = ["describe_stream", "input_spans", "require_streams", "verify_archived"]
 
@@ -76,9 +76,9 @@ def _without(span: Span, hole: Span) -> Iterator[Span]:
             yield part
 
 
-def _runs(track: Track, spans: list[Span], *, is_open: bool) -> list[Run]:
+def _runs(track: Track, spans: list[Span], *, is_open: bool) -> list[LogRange]:
     return [
-        Run(span.first, partial(track.records, end=span.end), None if is_open and span == spans[-1] else span.end)
+        LogRange(span.first, partial(track.records, end=span.end), None if is_open and span == spans[-1] else span.end)
         for span in spans
     ]
 

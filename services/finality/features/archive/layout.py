@@ -246,7 +246,8 @@ class Track:
 
 def control_of(store: Store, stream: Stream) -> ControlLog:
     """Read an archived site's administrative commands from its copy of the control topic."""
-    track, control = Track(store, stream, "control", 0), ControlLog()
+    track = Track(store, stream, "control", 0)
+    control = ControlLog()
     track.spans()
     for record in track.records(0):
         control.read(record)

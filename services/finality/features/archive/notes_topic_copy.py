@@ -31,7 +31,8 @@ class NotesWriter:
     """Copies one site's notes topic to the archive."""
 
     def __init__(self, store: Store, stream: Stream) -> None:
-        self._store, self._stream = store, stream
+        self._store = store
+        self._stream = stream
         self._track = (list(note_tracks(store, stream)) or [Track(store, stream, "notes", 0)])[-1]
 
     def write(self, site: OpenSite) -> int:
@@ -51,7 +52,9 @@ class NotesWriter:
             size += len(lines[-1])
             if size >= SEGMENT_BYTES or record is records[-1]:
                 written += self._track.add_segment(Span(start, record.offset + 1), record.timestamp, lines)
-                start, lines, size = record.offset + 1, [], 0
+                start = record.offset + 1
+                lines = []
+                size = 0
         return written
 
 
@@ -60,7 +63,8 @@ def archived_notes(store: Store, without: frozenset[str]) -> Notes:
 
     Raises `IntegrityFault` for a damaged or missing file.
     """
-    notes, skipped = Notes(), tuple(f"{kind}/".encode() for kind in without)
+    notes = Notes()
+    skipped = tuple(f"{kind}/".encode() for kind in without)
     for track in (track for stream in streams_in(store) for track in note_tracks(store, stream)):
         track.spans()
         latest: dict[bytes | None, Record] = {}

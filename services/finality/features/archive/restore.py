@@ -108,10 +108,8 @@ def _restore_partition(target: Refill, stream: Stream, plan: _Plan, partition: i
     log_at = target.append("log", partition, plan.tracks["log"].records(*plan.log), min(plan.log.first, 1))
     if snapshot is not None:
         marker = snapshot.marker
-        offset, block_offset = (
-            marker.offset - plan.input.first + input_at,
-            marker.block_offset - plan.log.first + log_at,
-        )
+        offset = marker.offset - plan.input.first + input_at
+        block_offset = marker.block_offset - plan.log.first + log_at
         target.write_state(partition, replace(marker, offset=offset, block_offset=block_offset), snapshot)
         found = verified_state(target.settings, target.names, stream.genesis.encode(), stream.home, partition)
         if isinstance(found, str):

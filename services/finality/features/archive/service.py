@@ -10,7 +10,7 @@ import time
 
 from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import FinalityError, Retry
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.progress import Work
 from finality.features.archive.store import open_store, options_of
 from finality.features.archive.writer import ArchiveWriter
@@ -47,12 +47,12 @@ class Archiver:
             SERVICE_LOG.ends("not_archiving")
         return 0
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The archive's age, its growth and its newest gap."""
         return [
-            Figure("finality_archive_age_seconds", time.monotonic() - self._current_at),
-            Figure("finality_archive_written_bytes_total", self._writer.written),
-            Figure("finality_archive_last_gap_timestamp_seconds", self._writer.last_gap_ms / 1000),
+            MetricSample("finality_archive_age_seconds", time.monotonic() - self._current_at),
+            MetricSample("finality_archive_written_bytes_total", self._writer.written),
+            MetricSample("finality_archive_last_gap_timestamp_seconds", self._writer.last_gap_ms / 1000),
         ]
 
     def close(self) -> None:
@@ -73,7 +73,8 @@ class Archiver:
             self._is_writing = True
             try:
                 self._writer.write()
-                self._current_at, self._trouble = began, ""
+                self._current_at = began
+                self._trouble = ""
             except FinalityError as error:
                 self._trouble = str(error)
             except Exception as error:  # The thread must not die silently.

@@ -43,7 +43,10 @@ class ArchiveWriter:
     """
 
     def __init__(self, context: Context, store: Store, log: Log, progress: Callable[[], None] = lambda: None) -> None:
-        self._context, self._store, self._log, self._progress = context, store, log, progress
+        self._context = context
+        self._store = store
+        self._log = log
+        self._progress = progress
         self._snapshot_ms = parse_written_duration(context.snapshots.interval) // 10**6
         self._tracks: dict[tuple[str, str, int], Track] = {}
         self._notes: dict[str, NotesWriter] = {}
@@ -130,7 +133,8 @@ class ArchiveWriter:
         The oldest retained snapshot is included if the input since offset `restart` has none to start from. The current
         checkpoint is included once the snapshot interval has passed.
         """
-        partition, last = stored.partition, stored.files[-1] if stored.files else None
+        partition = stored.partition
+        last = stored.files[-1] if stored.files else None
         known = last.first if last is not None else 0
         found = list(islice(continued_snapshots(site.kafka, site.names, partition), 1)) if known < restart else []
         known = found[0].marker.offset + 1 if found else known
@@ -164,12 +168,15 @@ class ArchiveWriter:
         else:
             records = site.records(kind, track.partition, start)
         lines: list[bytes] = []
-        size, last = 0, None
+        size = 0
+        last = None
         for last in takewhile(lambda record: record.offset < retained.end, records):
             lines.append(line_of(last))
             size += len(lines[-1])
             if size >= SEGMENT_BYTES:
-                start, lines, size = self._write_segment(track, start, last, lines), [], 0
+                start = self._write_segment(track, start, last, lines)
+                lines = []
+                size = 0
         if lines and last is not None:
             self._write_segment(track, start, last, lines)
 

@@ -19,7 +19,8 @@ from finality.features.causes.documents import DriftClass, Explanation, GraphNod
 from finality.features.causes.run_timestamps import MOVED, THRESHOLD, ns_of, times_of, verdict_on
 from finality.index.job_query import OPEN, Cursor, JobQuery
 from finality.index.read_index import IndexReader, Row
-from finality.index.runs import Run, decode_run
+from finality.index.run_merging import decode_run
+from finality.index.runs import StoredRun
 from finality.index.unproven_advice import what_to_send
 
 __all__ = ["explain"]
@@ -27,13 +28,13 @@ __all__ = ["explain"]
 _SAYS = ("delta", "outcome", "amendment")
 _USUAL = 30  # runs
 _LEAST_USUAL = 3  # runs
-_MOST_CHILDREN = 500
+_MAX_CHILDREN = 500
 _SHOWN = 20
 _QUEUES = ("queue", "task_queue", "partition", "class")  # labels; the first that a run has names its queue
 _MANY = 5  # other runs that wait at the same time
 _LOOKED_AT = 1_000
 _NO_CREATION = "the source reports no creation time before the start"
-_MOST_ATTEMPTS = 20  # the latest ones
+_MAX_ATTEMPTS = 20  # the latest ones
 _TEXTS = {"scheduled": "Scheduled", "created": "Created", "eligible": "Eligible to start", "bound": "Bound to a node"}
 _NAMES = {  # by the moment that ends the stretch
     "scheduled": "waiting for the scheduled time",
@@ -53,7 +54,7 @@ class Moment(NamedTuple):
     time: int
 
 
-def life_of(run: Run, earlier: Sequence[Run] = ()) -> list[Moment]:
+def life_of(run: StoredRun, earlier: Sequence[StoredRun] = ()) -> list[Moment]:
     """Return a run's timeline: its known events, such as creation, starts and end, in order of time.
 
     `earlier` holds the run's previous deltas and outcomes, which show its earlier attempts.
@@ -62,9 +63,9 @@ def life_of(run: Run, earlier: Sequence[Run] = ()) -> list[Moment]:
     attempts = {start: one for one in (*earlier, run) if (start := ns_of(one.start)) is not None}
     for listed in run.attempt_history:
         if (start := ns_of(listed.start)) is not None:
-            known = attempts.get(start) or Run(start=listed.start)
+            known = attempts.get(start) or StoredRun(start=listed.start)
             attempts[start] = replace(known, attempts=listed.number, phase=listed.phase, end=listed.end)
-    starts = sorted(attempts)[-_MOST_ATTEMPTS:]
+    starts = sorted(attempts)[-_MAX_ATTEMPTS:]
     found = [Moment(kind, text, times[kind]) for kind, text in _TEXTS.items() if kind in times]
     if "eligible" in times and times["eligible"] == times.get("created"):
         found = [moment for moment in found if moment.kind != "eligible"]
@@ -81,7 +82,7 @@ def life_of(run: Run, earlier: Sequence[Run] = ()) -> list[Moment]:
     return sorted(found, key=lambda moment: moment.time)
 
 
-def _ending(run: Run) -> str:
+def _ending(run: StoredRun) -> str:
     return f"{run.phase} ({run.reason})" if run.reason else run.phase
 
 
@@ -96,7 +97,7 @@ def stretch_name(before: Moment, after: Moment) -> str:
     return "starting on the node" if before.kind == "bound" and after.kind == "started" else _NAMES[after.kind]
 
 
-def moves_of(entries: Sequence[Run]) -> list[tuple[int, str]]:
+def moves_of(entries: Sequence[StoredRun]) -> list[tuple[int, str]]:
     """Return the time and a description of each eviction or node change in a run's entries, given oldest first."""
     found: dict[str, int] = {}
     node = ""
@@ -160,7 +161,7 @@ def explain(jobs: IndexReader, row: Row, history: Sequence[bytes], threshold: in
         graph.node(moment, run.job)
     for place, (before, after) in enumerate(pairwise(life)):
         graph.edge(place, place + 1, stretch_name(before, after), run.job, usual.get((before.kind, after.kind)))
-    found, more = jobs.page(JobQuery(tenant=run.tenant, parent=run.job, order="time"), _MOST_CHILDREN)
+    found, more = jobs.page(JobQuery(tenant=run.tenant, parent=run.job, order="time"), _MAX_CHILDREN)
     children = [one.run for one in found if one.run.job != run.job]
     shown = _add_children(graph, jobs, run, life, children)
     upstream = _add_upstream(graph, jobs, run, life)
@@ -189,7 +190,7 @@ def explain(jobs: IndexReader, row: Row, history: Sequence[bytes], threshold: in
     )
 
 
-def _usual(jobs: IndexReader, run: Run) -> tuple[dict[tuple[str, str], float], int]:
+def _usual(jobs: IndexReader, run: StoredRun) -> tuple[dict[tuple[str, str], float], int]:
     """Return the median duration of each timeline step in the run's series, and the number of runs used.
 
     Only the latest runs that met their contract at the first attempt count.
@@ -206,7 +207,9 @@ def _usual(jobs: IndexReader, run: Run) -> tuple[dict[tuple[str, str], float], i
     return {kinds: median(found) for kinds, found in lengths.items() if len(found) >= _LEAST_USUAL}, len(runs)
 
 
-def _add_children(graph: _Graph, jobs: IndexReader, run: Run, life: list[Moment], children: list[Run]) -> int:
+def _add_children(
+    graph: _Graph, jobs: IndexReader, run: StoredRun, life: list[Moment], children: list[StoredRun]
+) -> int:
     """Add a run's child runs to the graph: the chain that ended last, and the longest of the rest. Return how many.
 
     Sources do not report dependencies between children. A child is assumed to follow the one that ended last before it.
@@ -241,7 +244,7 @@ def _add_children(graph: _Graph, jobs: IndexReader, run: Run, life: list[Moment]
     return min(len(spans), _SHOWN)
 
 
-def _add_upstream(graph: _Graph, jobs: IndexReader, run: Run, life: list[Moment]) -> list[int]:
+def _add_upstream(graph: _Graph, jobs: IndexReader, run: StoredRun, life: list[Moment]) -> list[int]:
     """Add the upstream runs of the contract's `after` terms to the graph, and return the times at which they ended."""
     findings = run.evidence.items if run.evidence else {}
     keys = [found.job for item, found in findings.items() if item.startswith("after.")]
@@ -269,7 +272,7 @@ def _add_upstream(graph: _Graph, jobs: IndexReader, run: Run, life: list[Moment]
     return ends
 
 
-def _add_action(graph: _Graph, run: Run, life: list[Moment], extra: _Extra) -> None:
+def _add_action(graph: _Graph, run: StoredRun, life: list[Moment], extra: _Extra) -> None:
     """Add an action request to the graph, at the log time at which Finality made it."""
     time = ns_of(extra.time)
     if time is None:
@@ -297,7 +300,7 @@ def _summary(graph: _Graph) -> str:
     return text
 
 
-def _unknown(run: Run, life: list[Moment], usual_runs: int) -> Iterator[str]:
+def _unknown(run: StoredRun, life: list[Moment], usual_runs: int) -> Iterator[str]:
     kinds = [moment.kind for moment in life]
     names = {"created": "creation", "bound": "binding to a node", "started": "start", "ended": "end"}
     if missing := [name for kind, name in names.items() if kind not in kinds]:
@@ -316,7 +319,7 @@ def _rounded(seconds: float) -> str:
 
 def _gaps_of(
     jobs: IndexReader,
-    run: Run,
+    run: StoredRun,
     life: Sequence[Moment],
     moves: Sequence[tuple[int, str]],
     upstream: Sequence[int],
@@ -361,7 +364,7 @@ def _unknown_gap(text: str, evidence: str) -> SchedulingGap:
 
 
 def _classified(
-    jobs: IndexReader, run: Run, since: int, until: int, moves: Sequence[tuple[int, str]]
+    jobs: IndexReader, run: StoredRun, since: int, until: int, moves: Sequence[tuple[int, str]]
 ) -> tuple[DriftClass, str]:
     if earlier := [text for time, text in moves if time <= until]:
         return "rebalancing", "; ".join(earlier[-2:])
@@ -375,7 +378,7 @@ def _classified(
     return "unclassified", f"no eviction or node change came first, and few other runs were waiting in {queue}"
 
 
-def _waiting(jobs: IndexReader, run: Run, queue: str, since: int, until: int) -> int:
+def _waiting(jobs: IndexReader, run: StoredRun, queue: str, since: int, until: int) -> int:
     """Count the tenant's other runs that were waiting in the same queue halfway between `since` and `until`.
 
     The index orders runs by their start, so this checks those that started soon after, and the open ones.
@@ -390,7 +393,7 @@ def _waiting(jobs: IndexReader, run: Run, queue: str, since: int, until: int) ->
     return sum(one.job != run.job and _is_waiting(one, middle) for one in others.values())
 
 
-def _is_waiting(run: Run, moment: int) -> bool:
+def _is_waiting(run: StoredRun, moment: int) -> bool:
     times = times_of(run)
     left = times.get("started", times.get("ended"))
     if (run.attempts or 0) > 1 or (left is None and (run.outcome or run.phase != "PENDING")):

@@ -14,7 +14,8 @@ from finality.features.causes.critical_path_graph import explain
 from finality.features.causes.documents import Explanation
 from finality.features.contracts.dry_run import Rehearsal
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run, decode_run
+from finality.index.run_merging import decode_run, inherit
+from finality.index.runs import StoredRun
 from finality.index.tables import open_tables
 from finality.index.write_index import Change, IndexWriter
 
@@ -37,7 +38,7 @@ class Recording(Rehearsal):
                 self._entries[decode_run(entry.entry).job].append(entry)
         super()._take(made)
 
-    def latest(self) -> Iterator[Run]:
+    def latest(self) -> Iterator[StoredRun]:
         """The latest entry of each job, as a job index would have it."""
         return (change.run for change in self._changes())
 
@@ -58,5 +59,5 @@ class Recording(Rehearsal):
             if told := [made for made in entries if made.kind in _SAYS]:
                 run = decode_run(told[-1].entry)
                 for made in reversed(told[:-1]):
-                    run.inherit(decode_run(made.entry))
+                    inherit(run, decode_run(made.entry))
                 yield Change(0, told[-1].index, 0, run, told[-1].entry, None)

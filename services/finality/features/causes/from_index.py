@@ -11,7 +11,7 @@ from finality.features.causes.report import report_of
 from finality.features.causes.run_timestamps import THRESHOLD
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader, Row
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = ["entries_of", "indexed_report"]
 
@@ -19,7 +19,7 @@ _AT_ONCE = 2_000
 
 
 @contextmanager
-def entries_of(jobs: IndexReader, query: JobQuery, most_s: float) -> Iterator[Iterator[Run]]:
+def entries_of(jobs: IndexReader, query: JobQuery, most_s: float) -> Iterator[Iterator[StoredRun]]:
     """The latest entries of a query's jobs, newest first. Reading them for longer than `most_s` raises `Retry`."""
     parts = cast("Generator[list[Row], None, None]", jobs.every(query._replace(order="time"), most_s, _AT_ONCE))
     with closing(parts):  # This returns the connection to its pool, also if the reading ends early.

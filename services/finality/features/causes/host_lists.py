@@ -9,7 +9,7 @@ from math import prod
 
 __all__ = ["is_host_label", "members_of"]
 
-_MOST_HOSTS = 256
+_MAX_HOSTS = 256
 _NAME = re.compile(r"(?:.*[._/-])?(?:node|host)(?:s|names?|_?list)?", re.IGNORECASE)
 _ITEM = re.compile(r"(?:[\w.-]|\[[0-9,-]+\])+", re.ASCII)
 _RANGE = re.compile(r"([0-9]{1,9})(?:-([0-9]{1,9}))?")
@@ -34,7 +34,7 @@ def members_of(value: str) -> tuple[str, ...]:
     hosts: list[str] = []
     for item in items:
         parts = [_numbers(part) if at % 2 else [part] for at, part in enumerate(re.split(r"[\[\]]", item))]
-        if not 0 < prod(map(len, parts)) <= _MOST_HOSTS - len(hosts):
+        if not 0 < prod(map(len, parts)) <= _MAX_HOSTS - len(hosts):
             return (value,)
         hosts += map("".join, product(*parts))
     return tuple(dict.fromkeys(hosts))
@@ -49,7 +49,7 @@ def _numbers(ranges: str) -> list[str]:
     for text in ranges.split(","):
         match = _RANGE.fullmatch(text)
         numbers = range(int(match[1]), int(match[2] or match[1]) + 1) if match else range(0)
-        if match is None or not 0 < len(numbers) <= _MOST_HOSTS - len(found):
+        if match is None or not 0 < len(numbers) <= _MAX_HOSTS - len(found):
             return []
         found += [str(number).zfill(len(match[1])) for number in numbers]
     return found

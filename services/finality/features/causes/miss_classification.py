@@ -2,8 +2,8 @@
 
 Late delivery means that an ending arrived over 5 minutes late and changed the outcome of a run that was not imported.
 It also covers a run that did not fail if revisions were missing, its end precedes its start, or its ending waited for
-ingest. A change race needs three runs on each value of the label. A new version of the contract counts only if the run
-did not fail.
+ingest and its outcome is not VIOLATED. A change race needs three runs on each value of the label. A new version of the
+contract counts only if the run did not fail.
 """
 
 from __future__ import annotations
@@ -19,14 +19,14 @@ from finality.core.event import DELAYED
 from finality.core.jobs.entry_flags import is_history
 from finality.features.causes.documents import DriftPattern, MissGroup, PatternName
 from finality.features.causes.run_timestamps import MOVED, ns_of, times_of, verdict_on
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = ["Patterns"]
 
 _LATE = 300 * 10**9  # ns between the end of a run and the amendment that reports it
 _CONFIGURATION = ("image", "commit", "config", "version")  # labels
 _STABLE = 3  # runs with one value; a label that changes with every run marks no change of configuration
-_MOST_VALUES = 100_000
+_MAX_VALUES = 100_000
 _SHOWN = 5
 _Found = tuple[PatternName, str]
 _Subject = tuple[str, str]  # a series and a label, or a contract and ""
@@ -53,7 +53,7 @@ class Patterns:
         self._misses: list[_Miss] = []
         self._seen: dict[tuple[_Subject, str], list[int]] = {}  # the first time and the number of runs of each value
 
-    def add(self, run: Run, series: str, is_miss: bool) -> None:
+    def add(self, run: StoredRun, series: str, is_miss: bool) -> None:
         """Record a finished run's contract version and configuration labels, and classify it if it is a miss."""
         contract = (f"{run.job.partition('/')[0]}/{run.contract[0]}", "")
         values = {(series, name): run.labels[name] for name in _CONFIGURATION if name in run.labels}
@@ -62,7 +62,7 @@ class Patterns:
         for item in values.items() if created is not None else ():
             if (seen := self._seen.get(item)) is not None:
                 seen[:] = min(seen[0], created or 0), seen[1] + 1
-            elif len(self._seen) < _MOST_VALUES:
+            elif len(self._seen) < _MAX_VALUES:
                 self._seen[item] = [created or 0, 1]
         if not is_miss:
             return
@@ -123,13 +123,13 @@ def _race(miss: _Miss, changes: dict[_Subject, list[tuple[int, str]]]) -> _Found
     return None
 
 
-def _writers(run: Run) -> _Found | None:
+def _writers(run: StoredRun) -> _Found | None:
     if "CONFLICT" in run.marks:
         return "concurrent writers", f"conflicting states at one revision or time, from {_origin(run)}"
     return None
 
 
-def _delivery(run: Run) -> _Found | None:
+def _delivery(run: StoredRun) -> _Found | None:
     start = ns_of(run.start)
     end = ns_of(run.end)
     logged = ns_of(run.time)
@@ -150,12 +150,12 @@ def _delivery(run: Run) -> _Found | None:
     return "late delivery", f"{text}, from {_origin(run)}"
 
 
-def _origin(run: Run) -> str:
+def _origin(run: StoredRun) -> str:
     named = (f"{name} {run.labels[name]}" for name in ("zone", "site", "region", "cluster") if name in run.labels)
     return next(named, "") or "source " + "/".join(run.job.split("/")[1:3])
 
 
-def _scheduling(run: Run, threshold: int) -> _Found | None:
+def _scheduling(run: StoredRun, threshold: int) -> _Found | None:
     """Return the evidence that a scheduling delay or an eviction caused a miss, or None.
 
     Most runs wait briefly, so a wait counts only if the run would have been in time without it.
@@ -179,7 +179,7 @@ def _scheduling(run: Run, threshold: int) -> _Found | None:
     return None
 
 
-def _failure(run: Run) -> _Found:
+def _failure(run: StoredRun) -> _Found:
     if run.phase == "FAILED":
         return "job failure", f"the job failed ({run.reason})" if run.reason else "the job failed"
     unmet = [item for item, verdict in run.delta.items() if verdict == "UNMET"]

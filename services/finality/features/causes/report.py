@@ -1,7 +1,8 @@
 """Builds the report on the common causes of misses. The search may use a sample, but every reported count is exact.
 
-The test for a dominant error does not count the series that has it most often. A message pattern is the error in the
-message, with `[time]` for times and `#` for numbers and IDs. A failed child and its failed parent both count.
+With several series, the test for a dominant error does not count the series that has it most often. A message pattern
+is the error in the message, with `[time]` for times and `#` for IDs and for numbers other than exit and status codes. A
+failed child and its failed parent both count.
 """
 
 from __future__ import annotations
@@ -38,14 +39,14 @@ from finality.features.causes.run_table import (
 )
 from finality.features.causes.run_timestamps import THRESHOLD
 from finality.features.causes.sample import Sample
-from finality.features.causes.search import LEAST_MISSES, LEAST_SHARE, LEVEL, Finding, search
+from finality.features.causes.search import LEAST_MISSES, LEAST_SHARE, LEVEL, FoundCause, search
 from finality.features.causes.significance import change_point, tail_strength
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.usage_labels import amount
 
-__all__ = ["MOST_RUNS", "counted_runs", "heat_map", "report_of", "report_of_table"]
+__all__ = ["MAX_RUNS", "counted_runs", "heat_map", "report_of", "report_of_table"]
 
-MOST_RUNS = 1_000_000
+MAX_RUNS = 1_000_000
 _PROGRESS_RUNS = 5_000  # The progress is shown after every so many runs.
 _EXAMPLES = _GROUPS = 5
 _FOR_ONSET = 50_000  # runs of a cause
@@ -59,11 +60,11 @@ _COLUMNS = 36
 _STEPS_S = (1, 5, 15, 60, 300, 900, 1_800, 3_600, 2 * 3_600, 6 * 3_600, 12 * 3_600, 86_400, 7 * 86_400)
 _NODES = 20  # in the table of failed writes
 _SERIES = 12
-_MOST_CELLS = 10_000
+_MAX_CELLS = 10_000
 _BY_CODE = "usage_write_errors_"
 
 
-def counted_runs(runs: Iterable[Run], show: Callable[[int, str], None]) -> Iterator[Run]:
+def counted_runs(runs: Iterable[StoredRun], show: Callable[[int, str], None]) -> Iterator[StoredRun]:
     """Yield the runs unchanged, and report progress through `show`."""
     for number, run in enumerate(runs):
         if number % _PROGRESS_RUNS == 0:
@@ -72,7 +73,7 @@ def counted_runs(runs: Iterable[Run], show: Callable[[int, str], None]) -> Itera
 
 
 def report_of(
-    jobs: Iterable[Run], most: int = MOST_RUNS, threshold: int = THRESHOLD, by: str | None = None
+    jobs: Iterable[StoredRun], most: int = MAX_RUNS, threshold: int = THRESHOLD, by: str | None = None
 ) -> CauseReport:
     """Build the cause report for these runs, by comparing their misses with their SATISFIED runs.
 
@@ -101,7 +102,11 @@ def report_of(
 
 
 def _runs(
-    jobs: Iterable[Run], patterns: Patterns, write_errors: _WriteErrors, left_out: Counter[str], names: dict[str, str]
+    jobs: Iterable[StoredRun],
+    patterns: Patterns,
+    write_errors: _WriteErrors,
+    left_out: Counter[str],
+    names: dict[str, str],
 ) -> Iterator[Observation]:
     """Yield the runs to compare. `names` gets the name of each series, by its text with the tenant."""
     for run in jobs:
@@ -157,7 +162,7 @@ def report_of_table(table: RunTable) -> CauseReport:
     )
 
 
-def _matching(table: RunTable, finding: Finding) -> tuple[dict[str, str], bytes]:
+def _matching(table: RunTable, finding: FoundCause) -> tuple[dict[str, str], bytes]:
     when = dict(finding.labels)
     masks = [table.with_label(name.removeprefix(LABEL), value) for name, value in finding.labels]
     if finding.window:
@@ -272,7 +277,7 @@ def _dominant_error(table: RunTable, rows: Sequence[int]) -> tuple[str, str] | N
     return None
 
 
-def _is_dependant(run: Run) -> bool:
+def _is_dependant(run: StoredRun) -> bool:
     """Whether a run's upstream run missed, or the run did not start because of its upstream run or its parent.
 
     The search for causes leaves such runs out.
@@ -331,12 +336,12 @@ class _WriteErrors:
     def __init__(self) -> None:
         self._cells: dict[tuple[str, str], WriteErrorCell] = {}
 
-    def add(self, run: Run, series: str) -> None:
+    def add(self, run: StoredRun, series: str) -> None:
         """Add one run's failed writes to the counts for its node and series."""
         if not (errors := int(amount(run.metrics, "usage_write_errors"))):
             return
         place = (run.labels.get("node") or run.labels.get("host", ""), series)
-        if place not in self._cells and len(self._cells) < _MOST_CELLS:
+        if place not in self._cells and len(self._cells) < _MAX_CELLS:
             self._cells[place] = WriteErrorCell(node=place[0], series=series, example=run.job, codes={})
         if (cell := self._cells.get(place)) is not None:
             cell.errors += errors

@@ -23,7 +23,7 @@ __all__ = ["LABEL", "NO_TIME", "Miss", "Observation", "RunTable", "When", "messa
 LABEL = "labels."
 NO_TIME = -(2**63)
 When = tuple[tuple[str, str], ...]  # conditions that must all hold, such as ("labels.node", "n3")
-_MOST_BYTES = 256 * 2**20  # of labels
+_MAX_BYTES = 256 * 2**20  # of labels
 _AT_ONCE = 256
 _PATTERN = 120  # characters
 _VARIABLE = re.compile(r"(?i)\b(?:0x)?(?=[a-f-]*\d)[0-9a-f][0-9a-f-]{6,}\b|\d+(?:[.:-]\d+)*")
@@ -85,7 +85,7 @@ class RunTable:
         numbers = _Numbers()
         size = 0
         rest = iter(runs)
-        while size < _MOST_BYTES and (part := list(islice(rest, min(_AT_ONCE, most - len(self))))):
+        while size < _MAX_BYTES and (part := list(islice(rest, min(_AT_ONCE, most - len(self))))):
             self.misses |= {row: run.miss for row, run in enumerate(part, len(self)) if run.miss is not None}
             self.ended.fromlist([run.ended for run in part])
             self.series.fromlist([numbers[run.series] for run in part])

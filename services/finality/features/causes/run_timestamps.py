@@ -2,7 +2,8 @@
 
 Entries do not record the precision of a source's clock. A time in whole seconds is taken to be truncated.
 
-The wait before a retry is unknown unless the earlier attempt got an outcome that records its end.
+The wait before a retry is unknown unless the end of the earlier attempt is recorded, either in the run's
+`attempt_history` or in an earlier entry.
 """
 
 from __future__ import annotations
@@ -11,12 +12,12 @@ from decimal import Decimal
 from typing import Literal
 
 from finality.core.contracts.quantity import format_duration
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
-__all__ = ["MOST_THRESHOLD_MS", "MOVED", "THRESHOLD", "ns_of", "span_text", "times_of", "verdict_on"]
+__all__ = ["MAX_THRESHOLD_MS", "MOVED", "THRESHOLD", "ns_of", "span_text", "times_of", "verdict_on"]
 
 THRESHOLD = 500 * 10**6  # ns
-MOST_THRESHOLD_MS = 7 * 86_400_000
+MAX_THRESHOLD_MS = 7 * 86_400_000
 MOVED = ("EVICTED", "PREEMPTED", "NODE_LOST")  # the reasons with which a scheduler takes a run off its node
 _SECOND = 10**9
 
@@ -26,7 +27,7 @@ def ns_of(text: str | None) -> int | None:
     return int(text) if text and abs(int(text)) < 2**63 else None
 
 
-def times_of(run: Run) -> dict[str, int]:
+def times_of(run: StoredRun) -> dict[str, int]:
     """Return a run's known timestamps by event, such as "created" or "started", in lifecycle order."""
     found = {
         "scheduled": ns_of(run.slot),
@@ -39,7 +40,7 @@ def times_of(run: Run) -> dict[str, int]:
     return {kind: time for kind, time in found.items() if time is not None}
 
 
-def _metric_time(run: Run, name: str) -> int | None:
+def _metric_time(run: StoredRun, name: str) -> int | None:
     return ns_of(str(int(Decimal(run.metrics[name]) * _SECOND))) if name in run.metrics else None
 
 

@@ -20,10 +20,10 @@ from finality.features.causes.significance import Cell
 __all__ = ["PERIODS", "Sample", "Strata"]
 
 PERIODS = 32
-_MOST_MISSES = 4_000
-_MOST_MET = 16_000
+_MAX_MISSES = 4_000
+_MAX_MET = 16_000
 _SMALL_SERIES = 5  # Series with fewer runs are pooled, because a run needs others to be compared with.
-_MOST_NAMES = 64
+_MAX_NAMES = 64
 _PLANES = 12
 _FLIPPED = bytes.maketrans(b"\0\1", b"\1\0")
 
@@ -39,8 +39,8 @@ class Sample:
         misses = list(table.misses)
         met = _met_rows(table)
         dice = Random(0)  # The same runs always give the same report.
-        some_misses = dice.sample(misses, _MOST_MISSES) if len(misses) > _MOST_MISSES else misses
-        some_met = dice.sample(met, _MOST_MET) if len(met) > _MOST_MET else met
+        some_misses = dice.sample(misses, _MAX_MISSES) if len(misses) > _MAX_MISSES else misses
+        some_met = dice.sample(met, _MAX_MET) if len(met) > _MAX_MET else met
         self.met_weight = (len(met) / len(some_met)) * (len(some_misses) / len(misses)) if met and misses else 1.0
         pools = {row: table.series[row] for row in (*some_misses, *some_met)}
         sizes = Counter(pools.values())
@@ -60,7 +60,7 @@ class Sample:
                 names[name] += 1
                 for member in members_of(value) if is_host_label(name) else (value,):
                     self._places[name][member].append(places[row])
-        self.names = sorted(names, key=lambda name: (-names[name], name))[:_MOST_NAMES]
+        self.names = sorted(names, key=lambda name: (-names[name], name))[:_MAX_NAMES]
 
     def breadth(self, name: str) -> float:
         """The number of values that a run has for this label, on average and at least 1."""

@@ -22,7 +22,7 @@ from finality.features.causes.run_table import LABEL, When
 from finality.features.causes.sample import PERIODS, Sample, Strata
 from finality.features.causes.significance import risk_ratio, strength, surprise, tail_strength
 
-__all__ = ["LEAST_MISSES", "LEAST_SHARE", "LEVEL", "Finding", "search"]
+__all__ = ["LEAST_MISSES", "LEAST_SHARE", "LEVEL", "FoundCause", "search"]
 
 LEVEL = 0.008  # of each of the four families here, and of the errors in `report.py`
 LEAST_MISSES = 3
@@ -31,13 +31,13 @@ _LEAST_RATIO = 1.5
 _PART_NEEDED = -log(0.002)  # Each half of a pair must matter among the runs that have the other half.
 _LEAST_GAIN = 1.25  # A pair must miss this much more often than each of its halves.
 _AFTERWARDS = 10  # runs with a label after its window, which show that the trouble is over
-_MOST_CAUSES = 8
+_MAX_CAUSES = 8
 _PAIRED = 150  # the values with the most misses, from which pairs are formed
 _SCREENED = 25  # candidates of each family that get the full test in one round
 _SPLITS = (2, 4, 8, 16, 32)
 
 
-class Finding(NamedTuple):
+class FoundCause(NamedTuple):
     """A cause that the search found: a set of labels, a time window, or both.
 
     `window` bounds the end times of its runs, in ns. `ratio` is the risk ratio within series.
@@ -69,19 +69,19 @@ class _Candidate(NamedTuple):
 _Rated = tuple[_Candidate, float]  # with its miss rate
 
 
-def search(sample: Sample) -> list[Finding]:
+def search(sample: Sample) -> list[FoundCause]:
     """Find the labels and time windows that are over-represented among the sample's misses, the strongest first."""
     least = max(LEAST_MISSES, ceil(LEAST_SHARE * sample.missed.bit_count()))
     windows = _windows(sample)
     families = _families(sample, windows, least)
-    found: list[Finding] = []
+    found: list[FoundCause] = []
     left = sample.every
-    while len(found) < _MOST_CAUSES and (best := (step := _Round(sample, left, least)).best(families)):
+    while len(found) < _MAX_CAUSES and (best := (step := _Round(sample, left, least)).best(families)):
         if not best.labels:
             best = step.label_within(best, families[0]) or best
         elif best.window:
             best = step.refined(best, list(windows.values()))
-        found.append(Finding(best.labels, best.window, step.ratio(best)))
+        found.append(FoundCause(best.labels, best.window, step.ratio(best)))
         left &= ~best.bits
     return found
 

@@ -68,7 +68,10 @@ class Api:
     def __init__(
         self, name: str, options: CollectorOptions, pause: Pause, now: Callable[[], float] = time.time
     ) -> None:
-        self._name, self._options, self._pause, self._now = name, options, pause, now
+        self._name = name
+        self._options = options
+        self._pause = pause
+        self._now = now
         self.url = (options.url or GITHUB_URL).rstrip("/")
         self._route = Route(options.proxy, options.ca_file, (self.url,))
         self._resume_at = 0.0
@@ -111,7 +114,8 @@ class Api:
 
     def _body(self, url: str) -> tuple[bytes, str]:
         kept = self._kept.get(url) if self._kept else None
-        response, path = self._response(url, {"If-None-Match": kept.etag} if kept else {}), urlsplit(url).path
+        response = self._response(url, {"If-None-Match": kept.etag} if kept else {})
+        path = urlsplit(url).path
         if kept and response.status == 304:
             return kept.body(), response.headers.get("link", kept.link)
         if not response.is_success:
@@ -157,7 +161,8 @@ class Api:
         return 60.0 * 2**attempt if is_limited else 0.0
 
     def _headers(self) -> dict[str, Any]:
-        headers, token = {"Accept": "application/json"}, token_of(self._name, self._options)
+        headers = {"Accept": "application/json"}
+        token = token_of(self._name, self._options)
         if token and self._options.user:
             headers["Authorization"] = "Basic " + b64encode(f"{self._options.user}:{token}".encode()).decode()
         elif token:

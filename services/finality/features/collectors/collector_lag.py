@@ -15,10 +15,9 @@ from typing import NamedTuple
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.job_key import parse_job_key
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.notes import Notes
-from finality.features.collectors.item_owners import items_selected
-from finality.options import SourceOptions
+from finality.options import CollectorOptions, SourceOptions
 from finality.settings import Context
 from finality.site.collector_positions import KUBERNETES, Position, position_in
 
@@ -26,7 +25,9 @@ __all__ = ["CollectorLag"]
 
 _MS = 10**6
 _KEPT = 1_000  # positions of one collector that log time has not reached yet
-_PATIENCE_MS = 6 * 3_600_000  # for a failing item, on behalf of contracts that may have nothing to do with it
+_TIMEOUT_MS = 6 * 3_600_000  # for a failing item, on behalf of contracts that may have nothing to do with it
+_LABELS = {"github": "repository", "gitlab": "project", "slurm": "cluster"}
+_SERIES_SEPARATORS = {"github": "/", "gitlab": "@", "jenkins": "/"}
 
 
 class _Collector(NamedTuple):
@@ -40,7 +41,8 @@ class CollectorLag:
     """Follows the positions of all configured collectors. Call `follow` before the other methods."""
 
     def __init__(self, context: Context, notes: Notes) -> None:
-        self._notes, self._options = notes, context.collectors
+        self._notes = notes
+        self._options = context.collectors
         self._items_of = lru_cache(65_536)(self._find_items)
         self._collectors = {
             name: _Collector(
@@ -65,9 +67,12 @@ class CollectorLag:
 
         Those of an earlier epoch are ignored, since a failover may lose records.
         """
-        self._started, self._now = self._started or now, now
+        self._started = self._started or now
+        self._now = now
         if epoch != self._epoch:
-            self._epoch, self._latest, self._ingested = epoch, {}, {}
+            self._epoch = epoch
+            self._latest = {}
+            self._ingested = {}
             for pending in self._pending.values():
                 pending.clear()
         for name, pending in self._pending.items():
@@ -88,7 +93,7 @@ class CollectorLag:
         return tuple(self._items_of(contract).values())
 
     def _find_items(self, contract: Contract) -> dict[str, tuple[str, ...]]:
-        return {name: items_selected(contract, options) for name, options in self._options.items()}
+        return {name: _items_selected(contract, options) for name, options in self._options.items()}
 
     def _read_until(self, name: str, contract: Contract) -> int:
         """How far the items that can concern the contract have been read and ingested, in ms."""
@@ -97,7 +102,7 @@ class CollectorLag:
             return position.until
         items = self._items_of(contract).get(name)
         if not items:
-            given_up = {item for item, since in position.failing.items() if position.ahead_saved - since > _PATIENCE_MS}
+            given_up = {item for item, since in position.failing.items() if position.ahead_saved - since > _TIMEOUT_MS}
             if not given_up:
                 return position.until
             items = tuple(item for item in self._options[name].watch if item not in given_up)
@@ -118,7 +123,8 @@ class CollectorLag:
 
     def delayed_until(self, job: str, ended: int) -> int:
         """Return until when a collector's outage delayed the report of a job's end, or `ended` if none did (ms UTC)."""
-        key, until = parse_job_key(job), ended
+        key = parse_job_key(job)
+        until = ended
         for name, position in self._latest.items():
             collector = self._collectors[name]
             if collector.tenant in ("", key.tenant) and collector.source == key.source:
@@ -127,11 +133,27 @@ class CollectorLag:
                 until = max([until, *(end for start, end in gaps if start <= ended)])
         return until
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Whether each collector has stopped saving positions. A collector that is down cannot report that itself."""
         found = []
         for name, collector in self._collectors.items() if self._started else ():
             position = self._latest.get(name)
             saved = self._started if position is None else position.saved * _MS
-            found.append(Figure("finality_collector_behind", self._now - saved > collector.max_lag_ns, (name,)))
+            found.append(MetricSample("finality_collector_behind", self._now - saved > collector.max_lag_ns, (name,)))
         return found
+
+
+def _items_selected(contract: Contract, options: CollectorOptions) -> tuple[str, ...]:
+    """The watched items that the selector is limited to, or nothing if the contract may concern any of them."""
+    if contract.terms is not None and (contract.terms.upstream or contract.terms.followed_by):
+        return ()  # The other run may come from any item.
+    label = dict(contract.labels).get(_LABELS.get(options.kind, ""), "").casefold()
+    separator = _SERIES_SEPARATORS.get(options.kind)
+    start = contract.series.literals()[0].casefold() if separator and contract.series is not None else ""
+    instance = (contract.instance or "").rpartition(":")[2].casefold() if options.kind == "slurm" else ""
+    names = {item: item.strip("/").casefold() for item in options.watch}
+    return tuple(
+        item
+        for item, name in names.items()
+        if name and (name in (label, instance) or start.startswith(f"{name}{separator}"))
+    )

@@ -1,6 +1,7 @@
 """Keeps responses with their ETags, so that a request can ask whether anything has changed.
 
-A collector keeps 64 MiB of compressed responses. Beyond that, it requests the least recently used ones in full.
+Only a GitHub collector uses this cache. It keeps 64 MiB of compressed responses. Beyond that, it requests the least
+recently used ones in full.
 """
 
 from __future__ import annotations

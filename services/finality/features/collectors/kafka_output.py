@@ -70,7 +70,9 @@ class KafkaOutlet:
     def __init__(self, site: OpenSite, name: str, options: CollectorOptions) -> None:
         self.written = self.dropped = 0
         self._name = name
-        self._site, self._control, self._control_due = site, ControlTail(), 0.0
+        self._site = site
+        self._control = ControlTail()
+        self._control_due = 0.0
         self._routing = Routing(site.context, options, AppliedContracts(self._control_log))
         self._writer = EventWriter.to_kafka(site.kafka, site.names.raw(self._routing.source), _TIMEOUT_S)
         self._switch = FoldSwitch(site)

@@ -54,7 +54,9 @@ class Poller:
         self, system: System, outlet: Outlet, options: CollectorOptions, position: Position, now_ms: Callable[[], int]
     ) -> None:
         self.position = position
-        self._system, self._outlet, self._now_ms = system, outlet, now_ms
+        self._system = system
+        self._outlet = outlet
+        self._now_ms = now_ms
         self._overlap_ms = parse_written_duration(options.overlap) // 10**6
         self._late_ms = self._overlap_ms + parse_written_duration(options.interval) // 10**6
         self._cursor = position.until
@@ -71,7 +73,8 @@ class Poller:
         if had_outage:
             self._gap_start = self._gap_start or max(self.position.until - self._overlap_ms, 1)
         elif self._reread_at and now >= self._reread_at:
-            self._cursor, self._reread_at = self.position.until, 0
+            self._cursor = self.position.until
+            self._reread_at = 0
         start = min(self._cursor, now)
         end = min(now, start + self._system.max_window_s * 1000) if self._system.max_window_s else now
         self._read(Window((start - self._overlap_ms) // 1000, end // 1000, self._unfinished))

@@ -11,7 +11,7 @@ from finality.core.alerts import Alert
 from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import FinalityError
 from finality.core.interfaces import Alerts, Clock
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.notes import Followed
 from finality.features.collectors.poller import starting_position
 from finality.features.collectors.worker import CountingOutlet, Worker
@@ -43,7 +43,9 @@ class Collectors:
     """The service `Loop` that runs all collectors."""
 
     def __init__(self, options: Mapping[str, CollectorOptions], connections: Connections, clock: Clock) -> None:
-        self._options, self._to, self._clock = options, connections, clock
+        self._options = options
+        self._to = connections
+        self._clock = clock
         self._workers: dict[str, Worker] = {}
         self._epoch: int | None = None
 
@@ -67,16 +69,16 @@ class Collectors:
         time.sleep(_STEP_S)
         return 0
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the metrics of each collector. A standby site reports none."""
         found = []
         for name, worker in self._workers.items():
             found += [
-                Figure("finality_collector_lag_seconds", self._lag_ns(worker) / 10**9, (name,)),
-                Figure("finality_collector_behind", self._is_behind(name, worker), (name,)),
-                Figure("finality_collector_records_total", worker.outlet.written, (name,)),
-                Figure("finality_collector_dropped_records_total", worker.outlet.dropped, (name,)),
-                Figure("finality_collector_failed_polls_total", worker.failures, (name,)),
+                MetricSample("finality_collector_lag_seconds", self._lag_ns(worker) / 10**9, (name,)),
+                MetricSample("finality_collector_behind", self._is_behind(name, worker), (name,)),
+                MetricSample("finality_collector_records_total", worker.outlet.written, (name,)),
+                MetricSample("finality_collector_dropped_records_total", worker.outlet.dropped, (name,)),
+                MetricSample("finality_collector_failed_polls_total", worker.failures, (name,)),
             ]
         return found
 
@@ -91,7 +93,8 @@ class Collectors:
         self._to.notes.close()
 
     def _start(self, name: str, epoch: int) -> Worker:
-        options, now = self._options[name], self._clock.wall_ns()
+        options = self._options[name]
+        now = self._clock.wall_ns()
         start = starting_position(position_in(self._to.notes.notes, name, now), options, epoch, now // 10**6)
         SERVICE_LOG.event("collector_starts", f"collector {name} reads from {moment(start.until * 10**6)}")
         return Worker(name, options, self._to.outlet(name), start, lambda: self._clock.wall_ns() // 10**6)
@@ -102,9 +105,11 @@ class Collectors:
             worker.stop()
 
     def _save(self) -> None:
-        notes, now = self._to.notes.notes, self._clock.wall_ns()
+        notes = self._to.notes.notes
+        now = self._clock.wall_ns()
         for name, worker in self._workers.items():
-            position, saved = worker.poller.position, position_in(notes, name, now)
+            position = worker.poller.position
+            saved = position_in(notes, name, now)
             # A second process, as during a rolling update, may be ahead. Overwriting its note would never end.
             if saved is None or _progress(position) > _progress(saved):
                 save_position(notes, name, position, now)
@@ -126,11 +131,14 @@ class Collectors:
         if not self._is_behind(name, worker):
             return []
         if worker.waiting:
-            cause, reason = "RATE_LIMIT", worker.waiting
+            cause = "RATE_LIMIT"
+            reason = worker.waiting
         elif worker.error:
-            cause, reason = "ERROR", worker.error
+            cause = "ERROR"
+            reason = worker.error
         else:
-            cause, reason = "BACKLOG", "it is catching up"
+            cause = "BACKLOG"
+            reason = "it is catching up"
         text = (
             f"COLLECTOR_BEHIND: collector {name} has read only up to {moment(worker.poller.position.until * 10**6)}: "
             f"{reason}. Missed runs are reported once it has caught up."

@@ -34,9 +34,9 @@ from finality.features.scripts.reported_run import NAME
 if TYPE_CHECKING:
     from finality.site.open_site import OpenSite
 
-__all__ = ["MOST", "Admission", "Neighbours", "admit", "faults_alone", "faults_beside"]
+__all__ = ["MAX_TENANT_CONTRACTS", "Admission", "Neighbours", "admit", "faults_alone", "faults_beside"]
 
-MOST = 1_000  # contracts of a tenant
+MAX_TENANT_CONTRACTS = 1_000  # contracts of a tenant
 _SPEC = "spec"
 _Key = tuple[str, str]
 _WILDCARD = ("wildcard", "")
@@ -94,8 +94,10 @@ def faults_beside(contract: Contract, others: Iterable[Contract], unrelated: int
     tenant's contracts that were left out of `others`, because they cannot matter.
     """
     rest = [one for one in others if one.tenant == contract.tenant and one.name != contract.name]
-    if (count := len(rest) + unrelated) >= MOST:
-        reason = f"would be number {count + 1} of tenant {contract.tenant}; a tenant has at most {MOST:,}"
+    if (count := len(rest) + unrelated) >= MAX_TENANT_CONTRACTS:
+        reason = (
+            f"would be number {count + 1} of tenant {contract.tenant}; a tenant has at most {MAX_TENANT_CONTRACTS:,}"
+        )
         return [Fault(("metadata", "name"), reason, "remove some: finality contracts remove NAME")]
     found = _pattern_faults(contract, rest)
     for other in rest:
@@ -147,7 +149,9 @@ class Admission:
         self, site: OpenSite, applied: Mapping[Place, bytes], batch: Iterable[Contract] = (), notes: Notes | None = None
     ) -> None:
         self._notes = notes
-        self._site, self._applied, self._batch = site, applied, list(batch)
+        self._site = site
+        self._applied = applied
+        self._batch = list(batch)
         self._tenants: dict[str, Neighbours] = {}
 
     def admit(self, contract: Contract) -> list[Fault]:

@@ -123,7 +123,8 @@ def apply_all(
     If one is rejected, those before it are still stored. `stored` gets each contract that the site has, so that the
     caller knows them after an error.
     """
-    commands, done = last_commands(site), dict[int, Stored]()
+    commands = last_commands(site)
+    done = dict[int, Stored]()
     applied = _documents(commands)
     admission = Admission(site, applied, [*contracts, *batch])
     new: list[int] = []

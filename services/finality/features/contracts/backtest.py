@@ -3,9 +3,9 @@
 A run that succeeded or was skipped is healthy unless it is an outlier. Outliers are rare, follow no calendar pattern,
 and miss a time limit by a wide margin. The same idea applies to slots without a run. All times are in seconds.
 
-A pattern is a weekday, an hour or a day of the month on which the flagged runs recur. A time limit is widened for them,
-whereas a metric's bound or a schedule is removed. So is a term whose value a healthy run lacks. The grace period is
-widened for a late start within half the time to the next slot.
+A pattern is a weekday, an hour, an hour of one weekday, or a day of the month on which the flagged runs recur. A time
+limit is widened for them, whereas a metric's bound or a schedule is removed. So is a term whose value a healthy run
+lacks. The grace period is widened for a late start within half the lower quartile of the gaps between the runs.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from finality.core.contracts.quantity import parse_duration
 from finality.features.contracts.draft import Draft
 from finality.features.contracts.limit_inference import duration_text, quantile, round_up
 from finality.features.contracts.stored_runs import is_placeholder
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = ["Backtest"]
 
@@ -45,13 +45,14 @@ class Backtest:
     `zone` is the time zone for calendar patterns if the draft has no schedule.
     """
 
-    def __init__(self, draft: Draft, results: Sequence[Run], zone: str) -> None:
-        self._draft, self._spec = draft, draft.spec
+    def __init__(self, draft: Draft, results: Sequence[StoredRun], zone: str) -> None:
+        self._draft = draft
+        self._spec = draft.spec
         self._zone = ZoneInfo(draft.spec.get("expect", {}).get("zone", zone))
         self._empty = sorted({int(run.slot or run.began) / 1e9 for run in results if is_placeholder(run)})
         self._good = [run for run in results if run.phase in ("SUCCEEDED", "SKIPPED") and run.outcome]
 
-    def revise(self, by_series: Mapping[tuple[str, str], Sequence[Run]], may_widen: bool) -> bool:
+    def revise(self, by_series: Mapping[tuple[str, str], Sequence[StoredRun]], may_widen: bool) -> bool:
         """Correct the draft, and return whether it changed. Without `may_widen`, faulty terms are removed.
 
         `by_series` has the results of all series by tenant and name, ordered by start time.
@@ -64,10 +65,10 @@ class Backtest:
         self._upstream(by_series)
         return self._draft.document() != before
 
-    def _flagged(self, item: str) -> list[Run]:
+    def _flagged(self, item: str) -> list[StoredRun]:
         return [run for run in self._good if item in run.delta]
 
-    def _is_usual(self, flagged: Sequence[Run]) -> bool:
+    def _is_usual(self, flagged: Sequence[StoredRun]) -> bool:
         times = [run.began / 1e9 for run in self._good]
         return self._is_pattern([run.began / 1e9 for run in flagged], times, _RARE)
 
@@ -75,7 +76,8 @@ class Backtest:
         """Whether some of the times are too many to be accidents, or fill a recurring part of the calendar."""
         if len(some) < 2 or len(some) > rare * len(every):
             return len(some) >= 2
-        chosen, moments = set(some), [(at, datetime.fromtimestamp(at, self._zone)) for at in every]
+        chosen = set(some)
+        moments = [(at, datetime.fromtimestamp(at, self._zone)) for at in every]
         for part_of, least in _PATTERNS:
             parts = defaultdict(list)
             for at, local in moments:
@@ -89,7 +91,8 @@ class Backtest:
     def _limit(self, box: dict[str, str], item: str, may_widen: bool) -> None:
         if item not in box or item in self._draft.given or not (flagged := self._flagged(item)):
             return
-        limit, taken = _seconds(box[item]), [_taken(run, item) for run in flagged]
+        limit = _seconds(box[item])
+        taken = [_taken(run, item) for run in flagged]
         known = [one for one in taken if one is not None]
         healthy = known if self._is_usual(flagged) else [one for one in known if one < _FAR * limit]
         if len(known) < len(taken) or (healthy and not may_widen):
@@ -113,12 +116,14 @@ class Backtest:
                 self._draft.remark(f"The metric {name} has no bound, because healthy past runs would have missed it.")
 
     def _schedule(self, may_widen: bool) -> None:
-        expect, starts = self._spec.get("expect"), self._draft.starts
+        expect = self._spec.get("expect")
+        starts = self._draft.starts
         if expect is None or not self._empty or len(starts) < 2:
             return
         due = [at for at, _ in starts]
         gap = quantile(sorted(later - earlier for earlier, later in pairwise(due)), 0.25)
-        grace, has_starts = _seconds(expect["grace"]), expect.get("reports") != "end"
+        grace = _seconds(expect["grace"])
+        has_starts = expect.get("reports") != "end"
         delays = {}
         for slot in self._empty:
             at = bisect_left(due, slot)
@@ -147,7 +152,7 @@ class Backtest:
             if "deadline" in self._spec:
                 self._extend_deadline(wider - grace)
 
-    def _upstream(self, by_series: Mapping[tuple[str, str], Sequence[Run]]) -> None:
+    def _upstream(self, by_series: Mapping[tuple[str, str], Sequence[StoredRun]]) -> None:
         """Remove each `after` term that flags a healthy run although the preceding upstream run was SATISFIED."""
         for term in list(self._spec.get("after", ())):
             others = by_series.get((self._draft.tenant, term["series"]), ())
@@ -164,7 +169,7 @@ def _seconds(duration: str) -> float:
     return parse_duration(duration) / 1e9
 
 
-def _taken(run: Run, item: str) -> float | None:
+def _taken(run: StoredRun, item: str) -> float | None:
     """The duration that a time limit was compared with, or None if the run does not report it."""
     try:
         return _seconds(run.actual.get(item, ""))

@@ -83,7 +83,8 @@ def free_name(tenant: str, series: str, taken: Container[tuple[str, str]]) -> st
     """A valid contract name that resembles the series, and that the tenant does not use yet."""
     letters = unicodedata.normalize("NFKD", series).encode("ascii", "ignore").decode().lower()
     stem = re.sub(r"[^a-z0-9]+", "-", letters).strip("-")[:57].rstrip("-") or "series"
-    name, number = stem, 1
+    name = stem
+    number = 1
     while name == BUILT_IN or (tenant, name) in taken:
         number += 1
         name = f"{stem}-{number}"

@@ -50,8 +50,10 @@ class Rehearsal:
         parameters = Parameters(log_time="events", memory=str(2**62))
         voters = (Voters(1, "here", ("r1",)),)
         self._fold = Fold(Genesis(1, "0", "rehearsal", parameters, 1, "here", voters, FOLD_VERSION))
-        self._position, self._last_date = 1, 0
-        self._now, self._recorded_until = time.time_ns(), 0
+        self._position = 1
+        self._last_date = 0
+        self._now = time.time_ns()
+        self._recorded_until = 0
         self._contracts = contracts
         self.schedules = RecordedSchedules(contracts)
         self.terms = RecordedTerms(contracts)

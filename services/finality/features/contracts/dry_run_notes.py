@@ -88,7 +88,8 @@ def objectives_of(contracts: Sequence[Contract], results: Iterable[Mapping[str, 
     for contract in contracts:
         if contract.objective is None:
             continue
-        tally, target = Tally.of(outcomes[contract.tenant, contract.name]), target_of(contract.objective)
+        tally = Tally.of(outcomes[contract.tenant, contract.name])
+        target = target_of(contract.objective)
         found.append(
             ObjectiveResult(
                 tenant=contract.tenant,

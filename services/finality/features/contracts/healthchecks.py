@@ -18,7 +18,7 @@ import msgspec
 from finality.core.contracts.descriptive_fields import MAX_DESCRIPTION
 from finality.core.errors import UsageError
 from finality.core.plurals import counted
-from finality.features.contracts.admission import MOST
+from finality.features.contracts.admission import MAX_TENANT_CONTRACTS
 from finality.features.contracts.documents import SkippedSeries, Suggestion, Suggestions
 from finality.features.contracts.draft import Draft, free_name
 from finality.features.contracts.limit_inference import duration_text
@@ -27,7 +27,7 @@ from finality.features.scripts.reported_run import NAME
 
 __all__ = ["is_check_list", "suggest_from_checks"]
 
-_MOST_BYTES = 8 << 20
+_MAX_BYTES = 8 << 20
 _HEAD_BYTES = 1 << 16
 _LIST = re.compile(r'\s*\{\s*"checks"\s*:\s*\[|\s*[\[{].*"n_pings"\s*:', re.DOTALL)
 _OWN_ZONE = re.compile(r".* (UTC|[A-Z][A-Za-z_]+(/[\w+-]+)+)")
@@ -91,8 +91,8 @@ def suggest_from_checks(paths: Sequence[Path], tenant: str) -> Suggestions:
     taken = {(tenant, slug) for slug in owners}
     names: set[tuple[str, str]] = set()
     for check in checks.values():
-        draft: Draft | str = f"a tenant can have at most {MOST:,} contracts"
-        if len(names) < MOST:
+        draft: Draft | str = f"a tenant can have at most {MAX_TENANT_CONTRACTS:,} contracts"
+        if len(names) < MAX_TENANT_CONTRACTS:
             series = check.slug if owners.get(check.slug) is check else free_name(tenant, _stem(check), taken)
             draft = _draft(check, tenant, free_name(tenant, series, names), series)
         if isinstance(draft, str):
@@ -118,11 +118,11 @@ def _rows_in(path: Path) -> list[Any]:
     advice = "save the response of healthchecks' GET /api/v3/checks/ again"
     try:
         if str(path) == "-":
-            content = sys.stdin.buffer.read(_MOST_BYTES + 1)
+            content = sys.stdin.buffer.read(_MAX_BYTES + 1)
         else:
             with path.open("rb") as file:
-                content = file.read(_MOST_BYTES + 1)
-        if len(content) > _MOST_BYTES:
+                content = file.read(_MAX_BYTES + 1)
+        if len(content) > _MAX_BYTES:
             raise UsageError(f"{path} is larger than 8 MiB; request the checks in parts, with ?tag=")
         document = json.loads(content)
     except OSError as error:

@@ -4,8 +4,8 @@ Starts that lie close together form one slot. A job that moves between hosts has
 job in containers has names that never return, so neither is split.
 
 The labels are checked in order, on the last 20 slots. A value is regular if it ran in at least three of them and
-attended most of those between its first run and its last. Two regular values must have shared three slots and still be
-running.
+attended at least 80 % of those between its first run and its last. Two regular values must have shared three slots and
+still be running, and the regular values must account for at least 90 % of the attendance.
 """
 
 from __future__ import annotations

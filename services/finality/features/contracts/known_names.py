@@ -34,7 +34,8 @@ if TYPE_CHECKING:
 
 __all__ = ["RECEIVER_NAMES", "SERIES_NAMES", "name_warnings", "publish_names", "unknown_names"]
 
-_MAX_SERIES, _MAX_BYTES = 5_000, 300_000
+_MAX_SERIES = 5_000
+_MAX_BYTES = 300_000
 _BYTES_PER_S = 200  # A long list that keeps changing is written less often.
 _REUSE_S = 2  # The contracts of one folder share a read of the notes.
 _ONLY = "configured"
@@ -63,7 +64,8 @@ def publish_names(jobs: IndexReader, receivers: Mapping[str, ReceiverOptions], n
     if RECEIVER_NAMES.get(notes, _ONLY, now) != (own := _tenants_of(receivers)):
         RECEIVER_NAMES.put(notes, _ONLY, own, now)
     for tenant, found in jobs.ask(series_names, _MAX_SERIES).items():
-        size, old = len(msgspec.json.encode(found)), SERIES_NAMES.get(notes, tenant, now)
+        size = len(msgspec.json.encode(found))
+        old = SERIES_NAMES.get(notes, tenant, now)
         names = found if size <= _MAX_BYTES else None
         if old is None or (old.names != names and old.until <= now // 10**9):
             SERIES_NAMES.put(notes, tenant, _Series(names, now // 10**9 + size // _BYTES_PER_S), now)
@@ -152,7 +154,8 @@ class _RecentNotes:
         if known is not site or time.monotonic() >= until:
             notes = None
             with suppress(FinalityError):
-                everything, notes = read_notes({site.name: site.kafka}, site.names)[0], Notes()
+                everything = read_notes({site.name: site.kafka}, site.names)[0]
+                notes = Notes()
                 for kind in _KINDS:
                     for ident, document in kind.all(everything, time.time_ns()).items():
                         kind.put(notes, ident, document, 0, share=None)

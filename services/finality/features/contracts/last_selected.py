@@ -27,7 +27,8 @@ SELECTED = Collection("last-selected", _Selected, key="TENANT", about="When each
 
 def record_selected(jobs: IndexReader, notes: Notes, contracts: Iterable[Contract], now: int) -> None:
     """Store when each contract last selected a run in the notes topic, for the tenants where this has changed."""
-    times, tenants = jobs.last_selected(), dict[str, _Selected]()
+    times = jobs.last_selected()
+    tenants = dict[str, _Selected]()
     for contract in contracts:
         at = times.get((contract.tenant, contract.name), 0) // 10**6
         tenants.setdefault(contract.tenant, _Selected({})).contracts[contract.name] = at - at % _MINUTE_MS

@@ -1,6 +1,7 @@
 """Derives limits on durations and metrics that normal runs meet, and that a few past outliers do not widen.
 
 A duration's limit is also at least 1.5 times the 90th percentile. Constants and settings such as `cpus` get no bound.
+The exception is a metric such as `errors` that is always 0, which gets `<= 0`.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from collections.abc import Sequence
 from decimal import ROUND_CEILING, ROUND_FLOOR, Context
 
 from finality.core.contracts.quantity import format_duration
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = ["duration_limit", "duration_text", "metric_bounds", "quantile", "round_up"]
 
@@ -27,7 +28,7 @@ _USAGE = re.compile(r"(?<![a-z])((total|ave|max|user|sys)?(cpu(time)?|mem(ory)?|
 _OF_THE_WRAPPER = re.compile(r"exit_code|signal|usage_.*")
 _DURATION = re.compile(r"(?<![a-z])(duration|elapsed|(run)?time|seconds|ms)(?![a-z])")
 _SLOWER = 2.5  # times the median, which a healthy run with twice the work stays within
-_MOST_METRICS = 8
+_MAX_METRICS = 8
 _SPREADS = 4.5  # robust standard deviations of the logarithms
 # Up to each duration, limits are multiples of the second number.
 _STEPS = ((60, 10), (600, 60), (3_600, 300), (4 * 3_600, 900), (2 * 86_400, 3_600), (math.inf, 6 * 3_600))
@@ -69,7 +70,7 @@ def _upper(ordered: Sequence[float]) -> float:
     return max(1.5 * quantile(ordered, 0.9), min(quantile(ordered, 0.5) * _factor(ordered), 3 * ordered[-1]))
 
 
-def metric_bounds(runs: Sequence[Run]) -> dict[str, str]:
+def metric_bounds(runs: Sequence[StoredRun]) -> dict[str, str]:
     """A bound for each metric that nearly all of these runs report.
 
     A metric can have only one bound. It is an upper one if the name suggests that less is better. CPU time,
@@ -82,7 +83,7 @@ def metric_bounds(runs: Sequence[Run]) -> dict[str, str]:
                 values[name].append(float(text))
     usual = [name for name in sorted(values) if len(values[name]) >= 0.98 * len(runs) and _METRIC.fullmatch(name)]
     bounds = [(name, bound) for name in usual if (bound := _bound(name, sorted(values[name])))]
-    return dict(bounds[:_MOST_METRICS])
+    return dict(bounds[:_MAX_METRICS])
 
 
 def _bound(name: str, ordered: Sequence[float]) -> str:

@@ -14,14 +14,14 @@ from finality.core.errors import Rejected, UsageError
 from finality.core.event import Event
 from finality.features.contracts.draft import Draft
 from finality.features.contracts.limit_inference import duration_text, quantile, round_up
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.sources.reading.payload import json_value
 
 __all__ = ["Lineage"]
 
-MOST_LINKS = 200_000  # between a series and a dataset
-_MOST_TERMS = 8  # that a contract accepts
-_MOST_WRITERS = 64  # of a series' inputs that are examined
+MAX_LINKS = 200_000  # between a series and a dataset
+_MAX_TERMS = 8  # that a contract accepts
+_MAX_WRITERS = 64  # of a series' inputs that are examined
 _WAITING = 0.8  # of the runs must start after an upstream run has ended
 _Series = tuple[str, str]  # tenant and name
 
@@ -49,17 +49,18 @@ class Lineage:
         job = record.get("job")
         name = str(job.get("name")) if type(job) is dict else ""
         event = next((one for one in own if one.name.endswith(name)), own[0])  # Others describe its parent or tasks.
-        tenant, series = event.job.partition("/")[0], event.series or event.name
+        tenant = event.job.partition("/")[0]
+        series = event.series or event.name
         for dataset in _datasets(record.get("inputs")):
             self.links += dataset not in self._read[tenant, series]
             self._read[tenant, series].add(dataset)
         for dataset in _datasets(record.get("outputs")):
             self.links += series not in self._writers[tenant, *dataset]
             self._writers[tenant, *dataset].add(series)
-        if self.links > MOST_LINKS:
-            raise UsageError(f"the events link jobs to more than {MOST_LINKS:,} datasets; use a shorter recording")
+        if self.links > MAX_LINKS:
+            raise UsageError(f"the events link jobs to more than {MAX_LINKS:,} datasets; use a shorter recording")
 
-    def propose(self, drafts: Sequence[Draft], runs: Mapping[_Series, Sequence[Run]]) -> None:
+    def propose(self, drafts: Sequence[Draft], runs: Mapping[_Series, Sequence[StoredRun]]) -> None:
         """Add `after` dependencies to the draft contracts, inferred from dataset lineage.
 
         Add first those with the shortest gap between upstream end and downstream start, and skip any that would form a
@@ -70,7 +71,7 @@ class Lineage:
             tenant = draft.tenant
             inputs = self._read.get((tenant, draft.series), ())
             writers = {name for dataset in inputs for name in self._writers.get((tenant, *dataset), ())}
-            for name in sorted(writers - {draft.series})[:_MOST_WRITERS]:
+            for name in sorted(writers - {draft.series})[:_MAX_WRITERS]:
                 wait = _wait(runs[tenant, draft.series], runs.get((tenant, name), ()))
                 if wait is None:
                     draft.remark(f"It reads the output of {name}, but does not always wait for it.")
@@ -78,9 +79,10 @@ class Lineage:
                     found.append((wait, name, draft))
         upstream: defaultdict[_Series, set[_Series]] = defaultdict(set)
         for wait, name, draft in sorted(found, key=lambda row: row[:2]):
-            own, other = (draft.tenant, draft.series), (draft.tenant, name)
-            if len(upstream[own]) == _MOST_TERMS:
-                draft.remark(f"It has more than {_MOST_TERMS} upstream series, so only the closest ones are required.")
+            own = (draft.tenant, draft.series)
+            other = (draft.tenant, name)
+            if len(upstream[own]) == _MAX_TERMS:
+                draft.remark(f"It has more than {_MAX_TERMS} upstream series, so only the closest ones are required.")
             elif not _reaches(upstream, other, own):
                 upstream[own].add(other)
                 term = {"series": name, "within": duration_text(round_up(1.5 * wait + 300))}
@@ -94,7 +96,7 @@ def _datasets(listed: Any) -> set[tuple[str, str]]:
     return {(space, name) for space, name in pairs if isinstance(space, str) and isinstance(name, str) and name}
 
 
-def _wait(runs: Sequence[Run], upstream: Sequence[Run]) -> float | None:
+def _wait(runs: Sequence[StoredRun], upstream: Sequence[StoredRun]) -> float | None:
     """The usual longest time in seconds from an upstream run's end to a run's start, or None if runs do not wait."""
     began = [run.began for run in upstream]
     starts = [int(run.start or run.began) for run in runs if run.phase == "SUCCEEDED"]
@@ -104,7 +106,8 @@ def _wait(runs: Sequence[Run], upstream: Sequence[Run]) -> float | None:
 
 
 def _reaches(upstream: Mapping[_Series, set[_Series]], first: _Series, goal: _Series) -> bool:
-    seen, waiting = {first}, [first]
+    seen = {first}
+    waiting = [first]
     while waiting:
         new = upstream.get(waiting.pop(), set()) - seen
         seen |= new

@@ -14,14 +14,14 @@ from finality.features.contracts.given import NONE, Given, require_schedule, set
 from finality.features.contracts.schedule_terms import USUAL_GRACE, fit_grace, grace_of, scheduled_expect
 from finality.features.contracts.series_draft import reports_starts
 from finality.features.contracts.written_form import written_form
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = ["edited"]
 
 _OTHER_FORMS = ("onCalendar", "every", "successEvery")
 
 
-def edited(contract: Contract, given: Given, runs: Sequence[Run]) -> Contract:
+def edited(contract: Contract, given: Given, runs: Sequence[StoredRun]) -> Contract:
     """Return the contract with the given values. Raises `UsageError` if the result is not valid.
 
     A grace period that is no longer than the usual one is shortened if a new deadline requires that.

@@ -16,10 +16,10 @@ from finality.features.contracts.replay import is_misdated, replay
 from finality.features.contracts.spark_warning import spark_notes
 from finality.features.contracts.stored_runs import Effort, Period, StoredRuns, is_placeholder
 from finality.features.objectives.compliance import iso
-from finality.features.schedules.dry_run_schedules import MOST_MISSED
+from finality.features.schedules.dry_run_schedules import MAX_MISSED
 from finality.index.miss_definition import miss_of_result
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = ["NONE", "Preview", "preview"]
 
@@ -47,7 +47,7 @@ class _Pair(NamedTuple):
     """One run before and after. A missed run may exist on one side only."""
 
     began: int
-    stored: Run | None
+    stored: StoredRun | None
     result: Result | None
 
     @property
@@ -80,7 +80,7 @@ def preview(
     own = {(one.tenant, one.name): one for one in given}
     stored = StoredRuns(jobs, list((before | own).values()), period, effort)
 
-    def is_affected(run: Run) -> bool:
+    def is_affected(run: StoredRun) -> bool:
         chosen = stored.contract_of(run)
         return (run.tenant, run.contract[0]) in own or (chosen is not None and (chosen.tenant, chosen.name) in own)
 
@@ -120,12 +120,16 @@ class _Matcher:
         applied: dict[tuple[str, str], Contract],
         own: dict[tuple[str, str], Contract],
     ) -> None:
-        self._stored, self._rehearsal, self._applied, self._own = stored, rehearsal, applied, own
+        self._stored = stored
+        self._rehearsal = rehearsal
+        self._applied = applied
+        self._own = own
         self.kept: Counter[str] = Counter()
         self._checked_from: dict[tuple[str, str], int] = {}
         self._missed: Counter[tuple[str, str]] = Counter()
         for job, said in rehearsal.said.items():
-            place, run = (job.partition("/")[0], said["contract"][0]), stored.runs.get(job)
+            place = (job.partition("/")[0], said["contract"][0])
+            run = stored.runs.get(job)
             if run is None or is_placeholder(run):
                 self._missed[place] += 1
             else:
@@ -133,12 +137,15 @@ class _Matcher:
 
     def pairs(self) -> Iterator[_Pair]:
         """The runs of the period under the given contracts, and the downstream runs that change because of them."""
-        runs, said, period = self._stored.runs, self._rehearsal.said, self._stored.period
+        runs = self._stored.runs
+        said = self._rehearsal.said
+        period = self._stored.period
         times = {job: int(entry.get("created") or 0) for job, entry in said.items() if job not in runs}
         times = {job: at for job, at in times.items() if at <= period.until}
         changed: set[str] = set()
         for began, job in sorted([*((at, job) for job, at in times.items()), *((r.began, j) for j, r in runs.items())]):
-            run, entry = runs.get(job), said.get(job, {})
+            run = runs.get(job)
+            entry = said.get(job, {})
             names = {entry.get("contract", ("",))[0], run.contract[0] if run else ""}
             upstream = {row.get("job") for row in entry.get("evidence", {}).get("items", {}).values()}
             is_own = any((job.partition("/")[0], name) in self._own for name in names)
@@ -154,7 +161,7 @@ class _Matcher:
                 yield pair
         self.kept = +self.kept
 
-    def _why_kept(self, run: Run, result: Result | None) -> str:
+    def _why_kept(self, run: StoredRun, result: Result | None) -> str:
         if is_placeholder(run):
             return self._why_miss_is_kept(run, result)
         if result is None or is_misdated(run, self._stored.period):
@@ -175,17 +182,17 @@ class _Matcher:
                 return "that missed a requirement which cannot be evaluated again"
         return ""
 
-    def _why_miss_is_kept(self, run: Run, result: Result | None) -> str:
+    def _why_miss_is_kept(self, run: StoredRun, result: Result | None) -> str:
         if result is not None:
             return "that a rerun made up for" if run.reruns or run.reason != "NEVER_BEGAN" else ""
         place = (run.tenant, run.contract[0])
         if place not in self._own or self._own[place].expect is None:
             return ""
-        is_checked = self._checked_from.get(place, run.began) < run.began and self._missed[place] < MOST_MISSED
+        is_checked = self._checked_from.get(place, run.began) < run.began and self._missed[place] < MAX_MISSED
         return "" if is_checked else "that had been missed outside the checked part of the schedule"
 
 
-def _result_of(run: Run) -> Result:
+def _result_of(run: StoredRun) -> Result:
     fields = ("job", "phase", "reason", "expected", "actual", "delta", "name", "series", "message", "url", "marks")
     result = {field: getattr(run, field) for field in fields}
     return result | {"contract": run.contract[0], "tenant": run.tenant, "outcome": run.outcome or OPEN}

@@ -14,7 +14,7 @@ from finality.core.event import ENDED, TRIGGER, UNSCHEDULED, Event
 from finality.features.contracts.dry_run import Rehearsal
 from finality.features.contracts.dry_run_notes import replayable
 from finality.features.contracts.stored_runs import Effort, Period, is_placeholder
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = ["events_of", "first_start", "is_misdated", "own_slot", "replay"]
 
@@ -24,7 +24,7 @@ _CLOCK = "finality.clock/canonical/clock/run/"
 Applied = Mapping[tuple[str, str], Contract]  # by tenant and name
 
 
-def first_start(run: Run) -> int | None:
+def first_start(run: StoredRun) -> int | None:
     """Return when a run first started. Only the last attempt is stored, so a retried run uses its creation time."""
     if run.start and not ((run.attempts or 0) > 1 and run.created):
         return run.start_ns
@@ -32,7 +32,7 @@ def first_start(run: Run) -> int | None:
     return min(int(known), int(run.start or known)) if known else None
 
 
-def own_slot(run: Run, applied: Applied) -> str:
+def own_slot(run: StoredRun, applied: Applied) -> str:
     """Return the run's scheduled time if its source reported it, or "" if the validator derived it.
 
     A derived time belongs to the old schedule, so a replay must not use it.
@@ -51,14 +51,16 @@ def own_slot(run: Run, applied: Applied) -> str:
     return "" if start is not None and abs(start - run.slot_ns) <= grace else run.slot
 
 
-def is_misdated(run: Run, period: Period) -> bool:
+def is_misdated(run: StoredRun, period: Period) -> bool:
     """Whether a time is so far in the future that it would move the clock of a replay."""
     return any(int(text) > period.until + 24 * _HOUR for text in (run.created, run.start, run.end) if text)
 
 
-def events_of(run: Run, slot: str) -> Iterator[Event]:
+def events_of(run: StoredRun, slot: str) -> Iterator[Event]:
     """Rebuild the creation, start and end events of a stored run, as far as they are known."""
-    created, start, attempts = run.created or "", run.start or "", run.attempts or 0
+    created = run.created or ""
+    start = run.start or ""
+    attempts = run.attempts or 0
     common = Event(job=run.job, name=run.name, series=run.series, labels=run.labels, slot=slot, created=created)
     if deciding := run.deciding_attempt:
         attempts = deciding.number
@@ -74,7 +76,7 @@ def events_of(run: Run, slot: str) -> Iterator[Event]:
     yield replace(common, at=at, phase=phase, start=start, attempt=attempts, metrics=_metrics(run), **texts)
 
 
-def _metrics(run: Run) -> dict[str, str]:
+def _metrics(run: StoredRun) -> dict[str, str]:
     """Return a stored run's metrics. Entries from before fold version 3 have only those with a contract bound."""
     judged = {item[8:]: text for item, text in run.actual.items() if item.startswith("metrics.")}
     metrics = {name: text for name, text in judged.items() if _DECIMAL.fullmatch(text)} | run.metrics
@@ -83,7 +85,7 @@ def _metrics(run: Run) -> dict[str, str]:
 
 
 def replay(
-    contracts: Sequence[Contract], runs: Iterable[Run], applied: Applied, period: Period, effort: Effort
+    contracts: Sequence[Contract], runs: Iterable[StoredRun], applied: Applied, period: Period, effort: Effort
 ) -> Rehearsal:
     """Fold the runs in the order of their times. Placeholders of missed runs and reruns are not runs of their own."""
     timed: list[tuple[int, Event]] = []

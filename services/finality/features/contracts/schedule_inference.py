@@ -4,7 +4,8 @@ The starts are folded onto an hour or a day of local time, and each dense cluste
 line counts only if its real slots and the runs match in both directions. Otherwise, evenly spaced runs get an interval.
 
 An interval needs eight runs, and at least 80 % of their gaps within a quarter of the median. The grace period is twice
-the delay that 95 % of the runs stay within, and at least five minutes unless the runs are very frequent.
+the delay that 95 % of the matching runs stay within, and at least five minutes unless the runs are very frequent. For
+an interval, it is also at least a tenth of the interval or an hour, whichever is shorter.
 """
 
 from __future__ import annotations
@@ -23,8 +24,12 @@ from finality.features.schedules.validation_and_slots import fault_of, slots
 
 __all__ = ["Cadence", "cadence_of"]
 
-_HOUR, _DAY = 3_600, 86_400
-_LEAST_FOR_CRON, _LEAST_FOR_INTERVAL, _MOST = 6, 8, 25_000  # runs
+_HOUR = 3_600
+_DAY = 86_400
+# runs
+_LEAST_FOR_CRON = 6
+_LEAST_FOR_INTERVAL = 8
+_MAX_RUNS = 25_000
 _MATCHING = 0.8  # of the runs must have a slot, and of the slots a run
 # The widths of a cluster. The first reveals a clock change, and the second suits schedulers that start jobs late.
 _WIDTHS = (2_400, 5_400)
@@ -59,12 +64,13 @@ def cadence_of(runs: Iterable[tuple[float, float]], zone: str = "UTC") -> Cadenc
 
     Each run is a pair of its scheduled time (or else its start) and its start.
     """
-    starts = dict(sorted(runs, reverse=True)[:_MOST])
+    starts = dict(sorted(runs, reverse=True)[:_MAX_RUNS])
     times = sorted(starts)
     gaps = sorted(later - earlier for earlier, later in pairwise(times))
     if len(times) < _LEAST_FOR_CRON or quantile(gaps, 0.5) < 50:
         return None
-    best, interval = _best_fit(times, starts, gaps, zone), _interval(gaps)
+    best = _best_fit(times, starts, gaps, zone)
+    interval = _interval(gaps)
     if best is None or (interval is not None and max(2 * _spread(gaps), _LEAST_DRIFT) < _spread(best.offsets)):
         return interval  # Starts that drift steadily also fit a cron line for a while.
     grace = round_up(max(2 * quantile(best.delays, 0.95), min(300, quantile(gaps, 0.25) * 0.4)))
@@ -164,7 +170,8 @@ def _clusters(phases: list[float], cycle: int, width: float) -> list[int]:
         count, first = max((bisect_right(ring, phase + width) - n, n) for n, phase in enumerate(phases))
         if count < least:
             break
-        least, cluster = max(least, 0.4 * count), ring[first : first + count]
+        least = max(least, 0.4 * count)
+        cluster = ring[first : first + count]
         low, spread = quantile(cluster, 0.1), _spread(cluster)
         # People prefer round times, so starts that are near one belong to it.
         near = (at for step in (_HOUR, 900, 300) if abs((at := round(low / step) * step) - low) <= spread / 2)

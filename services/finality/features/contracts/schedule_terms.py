@@ -20,7 +20,7 @@ __all__ = ["USUAL_GRACE", "deadline_for", "expect_of", "fit_grace", "grace_of", 
 _DAY = 86_400
 USUAL_GRACE = 300
 _SHORTEST_DEADLINE = 900
-_MOST_SLOTS = 100
+_MAX_SLOTS = 100
 
 
 def shortest_gap(expect: Expect) -> float | None:
@@ -33,7 +33,7 @@ def shortest_gap(expect: Expect) -> float | None:
     first = int(datetime(datetime.now(UTC).year, 1, 1, tzinfo=UTC).timestamp()) * 10**9
     ahead = slots(msgspec.structs.replace(expect, zone="UTC"), first)
     times = list(islice(ahead, 2))
-    times += takewhile(lambda slot: slot < first + 400 * _DAY * 10**9, islice(ahead, _MOST_SLOTS))
+    times += takewhile(lambda slot: slot < first + 400 * _DAY * 10**9, islice(ahead, _MAX_SLOTS))
     return min((later - earlier for earlier, later in pairwise(times)), default=0) / 1e9 or None
 
 

@@ -19,7 +19,7 @@ from finality.features.contracts.replay import Applied, first_start, own_slot
 from finality.features.contracts.schedule_inference import Cadence, cadence_of
 from finality.features.contracts.schedule_terms import deadline_for, expect_of, fit_grace, scheduled_expect
 from finality.features.contracts.spark_warning import reports_only_complete
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = [
     "LEAST_RUNS",
@@ -41,12 +41,12 @@ _DAY_NS = 86_400 * 10**9
 _SLURM_TASK = re.compile(r"([^/]+/slurm/.*/[0-9]+)_[0-9]+(?![0-9]).*")
 
 
-def successful(runs: Sequence[Run]) -> list[Run]:
+def successful(runs: Sequence[StoredRun]) -> list[StoredRun]:
     """The runs from which limits are derived."""
     return [run for run in runs if run.phase == "SUCCEEDED" and run.outcome]
 
 
-def reports_starts(runs: Sequence[Run]) -> bool:
+def reports_starts(runs: Sequence[StoredRun]) -> bool:
     """Whether at least half of a series' runs report their start."""
     usual = successful(runs) or runs
     return 2 * sum(map(_is_ending, usual)) <= len(usual)
@@ -57,7 +57,7 @@ def literal_pattern(name: str) -> str:
     return re.sub(r"[*?\[]", r"[\g<0>]", name)
 
 
-def guessed_bounds(runs: Sequence[Run]) -> Given:
+def guessed_bounds(runs: Sequence[StoredRun]) -> Given:
     """Return the bounds on the run time and on metrics that the successful runs suggest."""
     good = successful(runs)
     limit = _run_time_limit(good)
@@ -65,7 +65,7 @@ def guessed_bounds(runs: Sequence[Run]) -> Given:
     return Given(run_time=duration_text(limit) if limit else "", metrics=metrics)
 
 
-def offered_split(contract: Contract, runs: Sequence[Run], applied: Applied) -> Split | None:
+def offered_split(contract: Contract, runs: Sequence[StoredRun], applied: Applied) -> Split | None:
     """Return the split that the runs suggest, unless the contract has it or states another choice."""
     if contract.is_never_split or (contract.expect and contract.expect.per == "contract"):
         return None
@@ -80,7 +80,7 @@ def draft_series(
     tenant: str,
     name: str,
     series: str,
-    runs: Sequence[Run],
+    runs: Sequence[StoredRun],
     applied: Applied,
     given: Given,
     end: float = 0,
@@ -123,7 +123,7 @@ def draft_series(
 
 
 def _add_times(
-    draft: Draft, good: Sequence[Run], given: Given, run_time: str, cadence: Cadence | None, has_slots: bool
+    draft: Draft, good: Sequence[StoredRun], given: Given, run_time: str, cadence: Cadence | None, has_slots: bool
 ) -> None:
     """Add the grace period and the deadline. Whichever the user did not give is made to fit the other."""
     spec = draft.spec
@@ -174,13 +174,13 @@ def _for_endings(cadence: Cadence, ends: Sequence[tuple[float, float]], has_slot
     return {"expect": expect | {"grace": "1m", "reports": "end"}, "deadline": duration_text(deadline)}
 
 
-def _run_time_limit(good: Sequence[Run]) -> int:
+def _run_time_limit(good: Sequence[StoredRun]) -> int:
     """Return a limit in seconds that flags a slow run, or 0 if too few durations are known."""
     took = [run.took / 1e9 for run in good if run.took is not None]
     return duration_limit(took) if len(good) >= LEAST_RUNS and len(took) >= 0.98 * len(good) else 0
 
 
-def _add_deadline(draft: Draft, good: Sequence[Run], run_time: int) -> None:
+def _add_deadline(draft: Draft, good: Sequence[StoredRun], run_time: int) -> None:
     """Add a deadline for a run that never ends. It is well beyond the usual durations and the limit `run_time`."""
     spec = draft.spec
     expect = spec.get("expect")
@@ -207,12 +207,12 @@ def _add_deadline(draft: Draft, good: Sequence[Run], run_time: int) -> None:
     spec["deadline"] = duration_text(deadline)
 
 
-def _is_ending(run: Run) -> bool:
+def _is_ending(run: StoredRun) -> bool:
     """Whether a run reported only its end. Before fold version 4, that event also gave its creation time."""
     return bool(run.end) and not run.start and run.created in (None, "", run.end)
 
 
-def _scheduled_runs(runs: Sequence[Run]) -> list[Run]:
+def _scheduled_runs(runs: Sequence[StoredRun]) -> list[StoredRun]:
     """Return the runs that a scheduler may have started.
 
     If enough runs name the schedule as their trigger, the others are left out. If only a few do, those with another
@@ -226,7 +226,7 @@ def _scheduled_runs(runs: Sequence[Run]) -> list[Run]:
     return labelled
 
 
-def _split_of(runs: Sequence[Run], applied: Applied, expect: Expect | None) -> Split | None:
+def _split_of(runs: Sequence[StoredRun], applied: Applied, expect: Expect | None) -> Split | None:
     starts = [
         Start(int(own_slot(run, applied) or start) / 1e9, start / 1e9, run.labels)
         for run in _scheduled_runs(runs)
@@ -235,7 +235,7 @@ def _split_of(runs: Sequence[Run], applied: Applied, expect: Expect | None) -> S
     return split_of([one for one in starts if 0 < one.due < _YEAR_2100 / 1e9], expect)
 
 
-def _scheduled_starts(runs: Sequence[Run], applied: Applied) -> list[tuple[float, float]]:
+def _scheduled_starts(runs: Sequence[StoredRun], applied: Applied) -> list[tuple[float, float]]:
     """When each scheduled run was due and when it began, in seconds and in order. An array's tasks count once."""
     starts: dict[int, int] = {}
     for run in _first_tasks(_scheduled_runs(runs)):
@@ -246,13 +246,13 @@ def _scheduled_starts(runs: Sequence[Run], applied: Applied) -> list[tuple[float
     return sorted((due / 1e9, start / 1e9) for due, start in starts.items())
 
 
-def _start_of(run: Run) -> int:
+def _start_of(run: StoredRun) -> int:
     return int(run.end) if _is_ending(run) else first_start(run) or 0
 
 
-def _first_tasks(runs: Iterable[Run]) -> list[Run]:
+def _first_tasks(runs: Iterable[StoredRun]) -> list[StoredRun]:
     """Return the first task to start in each job array. An array's tasks share a Slurm job ID or a creation time."""
-    first: dict[str | int, Run] = {}
+    first: dict[str | int, StoredRun] = {}
     submitted = 0
     for run in sorted(filter(_start_of, runs), key=lambda run: int(run.created or 0)):
         created = int(run.created or 0)

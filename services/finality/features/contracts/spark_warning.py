@@ -13,7 +13,7 @@ import msgspec
 
 from finality.core.contracts.contract import Contract, Fault
 from finality.index.launched_spark_runs import is_launched
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = ["HIDDEN_SPARK_FAILURE", "reports_only_complete", "spark_notes", "spark_runs_in", "spark_warnings"]
 
@@ -38,20 +38,20 @@ def spark_warnings(contract: Contract) -> list[Fault]:
     return [Fault(("spec", "selector"), _REASON, _ADVICE, warning=True)]
 
 
-def spark_runs_in(entries: Iterable[Mapping[str, Any]]) -> list[tuple[str, Run]]:
+def spark_runs_in(entries: Iterable[Mapping[str, Any]]) -> list[tuple[str, StoredRun]]:
     """Spark's runs among the entries of a dry run, for `spark_notes`."""
     own = (entry for entry in entries if entry.get("labels", {}).get("integration") == "SPARK")
-    return [(entry["contract"][0], msgspec.convert(entry, Run)) for entry in own]
+    return [(entry["contract"][0], msgspec.convert(entry, StoredRun)) for entry in own]
 
 
-def spark_notes(contracts: Sequence[Contract], runs: Iterable[tuple[str, Run]]) -> list[str]:
+def spark_notes(contracts: Sequence[Contract], runs: Iterable[tuple[str, StoredRun]]) -> list[str]:
     """Return a dry run's warnings about Spark. `runs` pairs each run with the name of the contract that selects it."""
     doubtful = {(run.tenant, name) for name, run in runs if reports_only_complete(run)}
     found = [one for one in contracts if (one.tenant, one.name) in doubtful]
     return [f"{one.name}: the contract {_REASON}; {_ADVICE}" for one in found]
 
 
-def reports_only_complete(run: Run) -> bool:
+def reports_only_complete(run: StoredRun) -> bool:
     """Whether Spark may call a run complete that has failed. An application, unlike a query, follows its launcher."""
     if run.labels.get("integration") != "SPARK" or run.origin[1] != "openlineage":
         return False

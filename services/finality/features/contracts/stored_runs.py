@@ -16,7 +16,7 @@ from finality.features.schedules.started_runs import selectors_of
 from finality.index.find_runs import RunQuery
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.series_members import is_placeholder_key
 from finality.index.tables import changed_ms
 
@@ -51,7 +51,9 @@ class Effort:
     """Enforces the run and time limits of one preview or suggestion, and reports its progress."""
 
     def __init__(self, runs: int, seconds: float, shown: Callable[[int, str], None] = lambda *_: None) -> None:
-        self.runs, self.seconds, self._shown = runs, seconds, shown
+        self.runs = runs
+        self.seconds = seconds
+        self._shown = shown
         self._over = time.monotonic() + seconds
 
     def report(self, done: int, text: str) -> None:
@@ -64,7 +66,7 @@ class Effort:
         self._shown(done, text)
 
 
-def is_placeholder(run: Run) -> bool:
+def is_placeholder(run: StoredRun) -> bool:
     """Whether the validator created this job for a run that never started."""
     return is_placeholder_key(run.job)
 
@@ -77,22 +79,24 @@ class StoredRuns:
     """
 
     def __init__(self, jobs: IndexReader, contracts: Sequence[Contract], period: Period, effort: Effort) -> None:
-        self._jobs, self._contracts, self._effort = jobs, contracts, effort
+        self._jobs = jobs
+        self._contracts = contracts
+        self._effort = effort
         self._selectors = selectors_of(list(contracts))
         self._partly_read: set[_Series] = set()
         self._read_whole: set[_Series] | None = None  # If it is set, all other series count as partly read.
         self.period = period
-        self.runs: dict[str, Run] = {}
+        self.runs: dict[str, StoredRun] = {}
         self.seen = self.unnamed = 0
         self.notes: list[str] = []
 
-    def contract_of(self, run: Run) -> Contract | None:
+    def contract_of(self, run: StoredRun) -> Contract | None:
         """The contract that would select a run."""
         key = parse_job_key(run.job)
         index = self._selectors.get(key.tenant)
         return index.select(key.source, key.kind, run.name, run.labels, run.series, key.instance) if index else None
 
-    def read(self, tenants: frozenset[str] | None, wanted: Callable[[Run], bool]) -> None:
+    def read(self, tenants: frozenset[str] | None, wanted: Callable[[StoredRun], bool]) -> None:
         """Read the wanted runs that began in the period, newest first."""
         if self._jobs.catching_up:
             self.notes.append("the job index is still being built, so runs may be missing")
@@ -114,7 +118,7 @@ class StoredRuns:
                     self._partly_read.add((run.tenant, run.group))
             self._effort.report(self.seen, f"{self.seen:,} runs read")
 
-    def read_changed(self, query: JobQuery, wanted: Callable[[Run], bool]) -> None:
+    def read_changed(self, query: JobQuery, wanted: Callable[[StoredRun], bool]) -> None:
         """Read the wanted runs of a query that have changed in the period, whenever they began, newest first."""
         self._read_whole = set()
         for row in chain.from_iterable(self._jobs.every(query, self._effort.seconds)):
@@ -162,7 +166,7 @@ class StoredRuns:
             for other, count in self._needs(runs).items():
                 needed[other] = max(count, needed.get(other, 0))
 
-    def _needs(self, runs: Iterable[Run]) -> dict[_Series, int]:
+    def _needs(self, runs: Iterable[StoredRun]) -> dict[_Series, int]:
         """Return, by series, how many earlier runs are needed to evaluate these runs."""
         needed: dict[_Series, int] = {}
         for contract, group in {(self.contract_of(run), run.group) for run in runs}:
@@ -181,7 +185,7 @@ class StoredRuns:
     def _room(self) -> int:
         return 2 * self._effort.runs + 1
 
-    def _add(self, query: RunQuery) -> list[Run]:
+    def _add(self, query: RunQuery) -> list[StoredRun]:
         runs = [row.run for row in self._jobs.runs(query)]
         self.runs.update((run.job, run) for run in runs)
         if len(self.runs) >= self._room():

@@ -17,7 +17,7 @@ from finality.core.contracts.write_yaml import write_yaml
 from finality.core.errors import UsageError
 from finality.core.event import Event, decode_event, encode_event
 from finality.core.plurals import counted
-from finality.features.contracts.admission import MOST
+from finality.features.contracts.admission import MAX_TENANT_CONTRACTS
 from finality.features.contracts.backtest import Backtest
 from finality.features.contracts.documents import SkippedSeries, Suggestion, Suggestions
 from finality.features.contracts.draft import Draft, free_name
@@ -43,7 +43,7 @@ from finality.features.contracts.written_form import written_form
 from finality.index.find_runs import RunQuery
 from finality.index.miss_definition import miss_of_entry
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = [
     "Given",
@@ -74,7 +74,7 @@ class Proposal(NamedTuple):
     contract: Contract
     sentences: Sentences
     remarks: list[str]
-    misses: list[Run]
+    misses: list[StoredRun]
     bounds: Given
     split: Split | None
 
@@ -87,7 +87,7 @@ def zone_of(name: str) -> str:
         raise UsageError(f"{name[:64]!r} is not a known time zone; use a name such as Europe/Zurich") from None
 
 
-def stored_runs_of(jobs: IndexReader, tenant: str, series: str, period: Period, effort: Effort) -> list[Run]:
+def stored_runs_of(jobs: IndexReader, tenant: str, series: str, period: Period, effort: Effort) -> list[StoredRun]:
     """The newest runs of one series in a period, for `propose_contract`."""
     query = RunQuery(tenant, effort.runs, series, since=period.since, newest_first=True)
     return [row.run for row in jobs.runs(query) if not is_misdated(row.run, period)]
@@ -97,7 +97,7 @@ def propose_contract(
     tenant: str,
     series: str,
     given: Given,
-    runs: Sequence[Run],
+    runs: Sequence[StoredRun],
     applied: Sequence[Contract],
     period: Period,
     effort: Effort,
@@ -129,7 +129,7 @@ def propose_contract(
 
 
 def propose_edit(
-    old: Contract, series: str, given: Given, runs: Sequence[Run], period: Period, effort: Effort
+    old: Contract, series: str, given: Given, runs: Sequence[StoredRun], period: Period, effort: Effort
 ) -> Proposal:
     """Propose the applied contract of a series with the given values changed. Raises `UsageError` for invalid ones."""
     known = {(old.tenant, old.name): old}
@@ -152,20 +152,20 @@ def propose_edit(
     return Proposal(suggestion, contract, sentences, remarks, misses, _unused_bounds(contract, own), split)
 
 
-def sentences_for(contract: Contract, runs: Sequence[Run], with_profile: bool = True) -> Sentences:
+def sentences_for(contract: Contract, runs: Sequence[StoredRun], with_profile: bool = True) -> Sentences:
     """Describe an applied contract, including what it would overlook because of how these runs are reported."""
     rests_on_spark = bool(runs) and reports_only_complete(max(runs, key=lambda run: run.began))
     hidden_failure = HIDDEN_SPARK_FAILURE if rests_on_spark else ""
     return sentences_of(contract, reports_starts(runs), hidden_failure, with_profile)
 
 
-def _misses(contract: Contract, rehearsal: Rehearsal) -> list[Run]:
+def _misses(contract: Contract, rehearsal: Rehearsal) -> list[StoredRun]:
     entries = (entry for entry in rehearsal.said.values() if entry["contract"][0] == contract.name)
-    misses = [msgspec.convert(entry, Run) for entry in entries if miss_of_entry(entry)]
+    misses = [msgspec.convert(entry, StoredRun) for entry in entries if miss_of_entry(entry)]
     return sorted(misses, key=lambda run: run.began, reverse=True)
 
 
-def _unused_bounds(contract: Contract, runs: Sequence[Run]) -> Given:
+def _unused_bounds(contract: Contract, runs: Sequence[StoredRun]) -> Given:
     """Return the guessed bounds that the contract lacks. A run time beyond its deadline would have no effect."""
     guessed = guessed_bounds(runs)
     is_useful = guessed.run_time and not contract.run_time
@@ -198,7 +198,7 @@ def suggest_from_events(
             rehearsal.finish()
             return rehearsal
 
-        runs = [msgspec.convert(entry, Run) for entry in dry_run([]).said.values()]
+        runs = [msgspec.convert(entry, StoredRun) for entry in dry_run([]).said.values()]
         return _suggest(runs, {}, zone, dry_run, effort, lineage, owner)
 
 
@@ -213,14 +213,15 @@ def suggest_from_index(
     """Contracts for the stored runs of some tenants, or of all. No suggestion has the name of an applied contract."""
     stored = StoredRuns(jobs, [], period, effort)
     stored.read(tenants, lambda run: not is_misdated(run, period))
-    known, runs = {(one.tenant, one.name): one for one in applied}, list(stored.runs.values())
+    known = {(one.tenant, one.name): one for one in applied}
+    runs = list(stored.runs.values())
     found = _suggest(runs, known, zone, lambda drafts: replay(drafts, runs, known, stored.period, effort), effort)
     found.notes[:0] = stored.notes
     return found
 
 
 def _suggest(
-    runs: Iterable[Run],
+    runs: Iterable[StoredRun],
     applied: Applied,
     zone: str,
     dry_run: _DryRun,
@@ -229,8 +230,9 @@ def _suggest(
     owner: str = "default",
 ) -> Suggestions:
     runs = list(runs)
-    groups: defaultdict[tuple[str, str, str], list[Run]] = defaultdict(list)
-    unnamed, began = 0, []
+    groups: defaultdict[tuple[str, str, str], list[StoredRun]] = defaultdict(list)
+    unnamed = 0
+    began = []
     for run in runs:
         if run.group and not is_placeholder(run):
             groups[run.tenant, run.group, "series" if run.series else "job"].append(run)
@@ -239,13 +241,16 @@ def _suggest(
     end = quantile(sorted(began or [0]), 0.99)  # A few wrong dates must not make every series look stopped.
     drafts: list[Draft] = []
     skipped: list[SkippedSeries] = []
-    taken, room = set(applied), Counter(tenant for tenant, _ in applied)
+    taken = set(applied)
+    room = Counter(tenant for tenant, _ in applied)
     for number, ((tenant, series, _), own) in enumerate(sorted(groups.items(), key=lambda g: (-len(g[1]), g[0]))):
         effort.report(number, f"{number:,} of {len(groups):,} series")
-        draft: Draft | str = f"a tenant can have at most {MOST:,} contracts, and other series have more runs"
+        draft: Draft | str = (
+            f"a tenant can have at most {MAX_TENANT_CONTRACTS:,} contracts, and other series have more runs"
+        )
         if len(successful(own)) < LEAST_RUNS:
             draft = f"it has fewer than {LEAST_RUNS} successful runs"
-        elif room[tenant] < MOST:
+        elif room[tenant] < MAX_TENANT_CONTRACTS:
             name = free_name(tenant, series, taken)
             draft = draft_series(tenant, name, series, own, applied, Given(zone=zone), end, guesses_bounds=True)
         if isinstance(draft, str):
@@ -270,7 +275,7 @@ def _suggest(
     return Suggestions(contracts=contracts, skipped=skipped, notes=[*notes, *rehearsal.schedules.notes])
 
 
-def _by_series(runs: Iterable[Run]) -> dict[tuple[str, str], list[Run]]:
+def _by_series(runs: Iterable[StoredRun]) -> dict[tuple[str, str], list[StoredRun]]:
     found = defaultdict(list)
     for run in sorted(runs, key=lambda run: run.began):
         found[run.tenant, run.group].append(run)
@@ -290,7 +295,7 @@ def _backtested(drafts: list[Draft], skipped: list[SkippedSeries], dry_run: _Dry
             else:
                 contracts.append(loaded)
         rehearsal = dry_run(contracts) if contracts else Rehearsal([])
-        results = [msgspec.convert(entry, Run) for entry in rehearsal.said.values()]
+        results = [msgspec.convert(entry, StoredRun) for entry in rehearsal.said.values()]
         by_series, own = _by_series(results), defaultdict(list)
         for run in results:
             own[run.tenant, run.contract[0]].append(run)

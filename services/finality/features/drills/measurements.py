@@ -24,7 +24,7 @@ from finality.features.drills.topic_dumps import Raw
 __all__ = ["OF_TAKEOVERS", "Ordered", "figures_of", "orders_of"]
 
 OF_TAKEOVERS = ("fault_ms", "led_ms", "certified_ms", "missed", "missed_ms", "unread")
-_MOST_WRONG = 20
+_MAX_WRONG = 20
 
 Outcome = tuple[str, str]
 
@@ -168,7 +168,7 @@ def figures_of(
         "lost": sum(place not in held for place in places) if inputs and is_whole else None,
         "doubled": sum(count > 1 for log in leader for count in log.outcomes.values()) if leader else None,
         "wrong": len(wrong) if wrong is not None else None,
-        "wrong_jobs": wrong[:_MOST_WRONG] if wrong is not None else [],
+        "wrong_jobs": wrong[:_MAX_WRONG] if wrong is not None else [],
         "equal": is_sound() and all(alike) if leader and is_whole else None,
         "partitions": partitions,
         "seconds": _seconds(sites, raw.sites(), span),

@@ -49,8 +49,11 @@ class Plan:
         notes: Notes,
         catalog: Catalog | None = None,
     ) -> None:
-        self._notes, self._policies = notes, policies_in(notes, time.time_ns())
-        self._site, self._documents, self._known = site, documents, applied_set(site).documents
+        self._notes = notes
+        self._policies = policies_in(notes, time.time_ns())
+        self._site = site
+        self._documents = documents
+        self._known = applied_set(site).documents
         named = (*documents.contracts, *documents.sources, *documents.policies)
         tenants = {tenant for tenant, _ in named} if prune else set()
         versions = [row.version for row in (catalog or read_catalog(site.context)).current()]
@@ -88,7 +91,8 @@ class Plan:
         The Sources come first, because storing them also checks them against the clusters' topics. Raises `UsageError`
         before anything has changed, or `DependencyError` at any point; it is then safe to start again.
         """
-        site, documents = self._site, self._documents
+        site = self._site
+        documents = self._documents
         sources = self._changes("source")
         if sources:
             changes = [Change(one.tenant, one.name, documents.sources.get((one.tenant, one.name))) for one in sources]
@@ -106,7 +110,8 @@ class Plan:
     def _store_policies(self, done: Callable[[Step], None]) -> None:
         steps = self._changes("policy")
         for step in sorted(steps, key=lambda step: step.state != "removed"):  # Removals make room below the limit.
-            ident, policy = f"{step.tenant}/{step.name}", self._documents.policies.get((step.tenant, step.name))
+            ident = f"{step.tenant}/{step.name}"
+            policy = self._documents.policies.get((step.tenant, step.name))
             if policy is None:
                 POLICIES.delete(self._notes, ident, time.time_ns())
             else:

@@ -62,7 +62,8 @@ def _policies_in(
                 if policy.key in found:
                     name = "/".join(policy.key)
                     errors.append(f"{file}: policy {name} is also defined in {places[policy.key]}; rename one")
-                found[policy.key], places[policy.key] = policy, file
+                found[policy.key] = policy
+                places[policy.key] = file
     return found
 
 

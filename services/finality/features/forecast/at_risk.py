@@ -32,11 +32,11 @@ from finality.features.schedules.validation_and_slots import next_slots
 from finality.index.find_runs import RunQuery
 from finality.index.indexed_runs import IndexedRuns
 from finality.index.read_index import IndexReader, Row
-from finality.index.runs import LATEST, Run
+from finality.index.runs import LATEST, StoredRun
 
-__all__ = ["HISTORY", "LEAST", "MOST_OPEN", "Durations", "Forecast"]
+__all__ = ["HISTORY", "LEAST", "MAX_OPEN", "Durations", "Forecast"]
 
-MOST_OPEN = 5_000  # jobs in one forecast; the oldest ones of each contract come first
+MAX_OPEN = 5_000  # jobs in one forecast; the oldest ones of each contract come first
 _ENDING_WAIT = 60 * 10**9  # A start that arrives after its limit may be part of an import, with its ending behind it.
 _UPSTREAM_WAIT = 30 * 10**9  # The ending of an upstream run can arrive after the start of its dependant.
 _WAITING = ("", "PENDING", "UNKNOWN")
@@ -126,14 +126,14 @@ class Forecast:
         busy = {(kind.tenant, kind.contract) for kind, _, _ in self._jobs.open_jobs()} if timed else set()
         timed = [one for one in timed if (one.tenant, one.name) in busy]
         self.use(contracts)
-        return [(contract, self._risks(contract, max(1, MOST_OPEN // len(timed)))) for contract in timed]
+        return [(contract, self._risks(contract, max(1, MAX_OPEN // len(timed)))) for contract in timed]
 
     def use(self, contracts: Iterable[Contract]) -> None:
         """Set the applied contracts, which decide whether a run counts as scheduled."""
         for contract in contracts:
             self._by_tenant[contract.tenant][contract.name] = contract
 
-    def first_limit(self, run: Run, contract: Contract) -> int | None:
+    def first_limit(self, run: StoredRun, contract: Contract) -> int | None:
         """Return when the first time limit of a run expires, or None if its contract has none."""
         if not _has_time_limit(contract):
             return None
@@ -146,7 +146,7 @@ class Forecast:
             if not run.due and IMPORTED not in run.marks and (risk := self._risk(run, contract)):
                 yield row, risk
 
-    def _risk(self, run: Run, contract: Contract) -> AtRisk | None:
+    def _risk(self, run: StoredRun, contract: Contract) -> AtRisk | None:
         if run.phase in ENDED:
             return None
         is_waiting = run.phase in _WAITING and not run.start
@@ -186,7 +186,7 @@ class Forecast:
             upstream=upstream.job if reason.startswith("upstream") else "",
         )
 
-    def _fills_slot(self, run: Run, contract: Contract) -> bool:
+    def _fills_slot(self, run: StoredRun, contract: Contract) -> bool:
         """Whether a run is a scheduled run of its contract, by the rule in `schedules/unscheduled_triggers.py`."""
         trigger = run.labels.get(TRIGGER)
         if contract.expect is None or trigger in UNSCHEDULED:
@@ -200,7 +200,7 @@ class Forecast:
             self._has_scheduled[contract, run.group] = has_scheduled_run(self._jobs, contract, others, run.group)
         return not self._has_scheduled[contract, run.group]
 
-    def _upstream(self, run: Run, contract: Contract, is_waiting: bool) -> _Upstream:
+    def _upstream(self, run: StoredRun, contract: Contract, is_waiting: bool) -> _Upstream:
         """Return the `after` requirement that delays a job the most, or that it can no longer meet.
 
         A job that has not started is judged as if it started now. One that has started cannot wait for its upstream run
@@ -239,7 +239,7 @@ def _has_time_limit(contract: Contract) -> bool:
     return any(limits) or (contract.terms is not None and bool(contract.terms.after))
 
 
-def _due_times(run: Run, contract: Contract, start: int, fills_slot: bool) -> Iterator[tuple[int, str]]:
+def _due_times(run: StoredRun, contract: Contract, start: int, fills_slot: bool) -> Iterator[tuple[int, str]]:
     """Yield the time at which each of a run's time limits expires, with the name of the requirement."""
     slot = 0
     expect = contract.expect
@@ -248,7 +248,8 @@ def _due_times(run: Run, contract: Contract, start: int, fills_slot: bool) -> It
         near = [time for time in next_slots(expect, run.appeared - grace - 1, 1) if time <= run.appeared + grace]
         slot = run.slot_ns if run.slot else min(near, default=0)
         with suppress(KeyError, ValueError):  # This machine may lack the time zone or the holidays.
-            if contract.finish_by and (finish := schedule_of(expect).finish_time(run.appeared, run.slot_ns)):
+            finish = schedule_of(expect).finish_time(run.appeared, run.slot_ns) if contract.finish_by else 0
+            if finish and finish >= run.appeared:  # A later run is an extra one without this limit, or is overdue.
                 yield finish, "finishBy"
     begins = {"deadline": slot or run.appeared, "latency": run.appeared, "runTime": start}
     for (item, begin), limit in zip(

@@ -11,7 +11,7 @@ from finality.index.series_table import STATUS_OF
 
 __all__ = ["contracts_by_series", "dependencies_of"]
 
-_MOST = 60  # series
+_MAX_SERIES = 60  # series
 _DEPTH = 4
 _TROUBLED = frozenset(state for state, status in STATUS_OF.items() if status in ("failing", "late"))
 
@@ -32,7 +32,7 @@ def dependencies_of(
         for distance in range(1, _DEPTH + 2):
             pairs = [(edge.earlier, edge.later)[::step] for edge in edges]
             reached = {far for near, far in pairs if near in reached and far not in columns}
-            room = 0 if distance > _DEPTH else _MOST - len(columns)
+            room = 0 if distance > _DEPTH else _MAX_SERIES - len(columns)
             is_truncated |= len(reached) > room
             reached = set(sorted(reached)[:room])
             columns |= dict.fromkeys(sorted(reached), step * distance)
@@ -49,7 +49,7 @@ def dependencies_of(
             at_risk=one in at_risk,
             column=column,
             promise=_promise(judged.get(one)),
-            endangered_by=sorted(_all_required(one, required) & (troubled | set(at_risk)))[:_MOST],
+            endangered_by=sorted(_all_required(one, required) & (troubled | set(at_risk)))[:_MAX_SERIES],
         )
         for one, column in columns.items()
     ]

@@ -18,8 +18,8 @@ from finality.core.event import Event, encode_event
 
 __all__ = ["ChangedNodes"]
 
-_MOST_NODES = 1_000_000  # Each takes eight bytes.
-_MOST_WORKFLOWS = 20_000
+_MAX_NODES = 1_000_000  # Each takes eight bytes.
+_MAX_WORKFLOWS = 20_000
 # Every node carries the labels of its workflow. Argo uses these for the workflow's own progress.
 _PROGRESS = frozenset(f"workflows.argoproj.io/{name}" for name in ("phase", "completed", "workflow-archiving-status"))
 
@@ -30,9 +30,10 @@ class ChangedNodes:
     Beyond its limits it evicts the least recently updated workflows, whose nodes are then all reported again.
     """
 
-    def __init__(self, most_nodes: int = _MOST_NODES) -> None:
+    def __init__(self, most_nodes: int = _MAX_NODES) -> None:
         self._digests: OrderedDict[tuple[str, str], array[int]] = OrderedDict()  # by stream and the workflow's job key
-        self._count, self._most_nodes = 0, most_nodes
+        self._count = 0
+        self._most_nodes = most_nodes
 
     def among(self, stream: str, events: list[Event], is_gone: bool) -> list[Event]:
         """The events of one object without its unchanged nodes. The caller must deliver all that are returned."""
@@ -44,7 +45,7 @@ class ChangedNodes:
             return events
         self._digests[key] = digests = array("Q", map(_digest_of, events[1:]))
         self._count += len(digests)
-        while self._count > self._most_nodes or len(self._digests) > _MOST_WORKFLOWS:
+        while self._count > self._most_nodes or len(self._digests) > _MAX_WORKFLOWS:
             self._drop(next(iter(self._digests)))
         return [events[0], *(node for node, digest in zip(events[1:], digests, strict=True) if digest not in before)]
 

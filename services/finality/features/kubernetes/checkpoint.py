@@ -33,7 +33,9 @@ class Checkpoints:
     """Loads and saves the checkpoint. Both methods raise the errors of `Client`."""
 
     def __init__(self, client: Client, namespace: str, name: str) -> None:
-        self._client, self._namespace, self._name = client, namespace, name
+        self._client = client
+        self._namespace = namespace
+        self._name = name
 
     def load(self) -> Checkpoint:
         """The last checkpoint. Without a valid one, the collector lists everything again."""
@@ -48,7 +50,7 @@ class Checkpoints:
         """Replace the stored checkpoint. If it is too large, the newest open jobs are left out."""
         while len(packed := zlib.compress(msgspec.json.encode(checkpoint), 1)) > _MAX_BYTES:
             text = "the collector cannot remember all open jobs, so some may stay open if they vanish during an outage"
-            SERVICE_LOG.begins("checkpoint_full", text, calm_s=60.0)
+            SERVICE_LOG.begins("checkpoint_full", text, quiet_period_s=60.0)
             kept = {name: dict(list(jobs.items())[: len(jobs) * 3 // 4]) for name, jobs in checkpoint.open.items()}
             checkpoint = Checkpoint(checkpoint.site, checkpoint.versions, kept)
         body = {"metadata": {"name": self._name}, "binaryData": {"checkpoint": b64encode(packed).decode()}}

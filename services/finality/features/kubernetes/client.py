@@ -31,7 +31,9 @@ __all__ = [
 Box = dict[str, Any]
 MERGE = "application/merge-patch+json"
 STRATEGIC = "application/strategic-merge-patch+json"
-_FIRST_PAGE, _LARGEST_PAGE = 10, 250  # objects
+# objects
+_FIRST_PAGE = 10
+_LARGEST_PAGE = 250
 _PAGE_BYTES = 2 << 20  # Pages aim at this size.
 _MAX_PAGE_BYTES = 8 << 20  # A larger page is requested again with fewer objects.
 _MAX_BYTES = 128 << 20  # of one response
@@ -80,7 +82,8 @@ class Client:
     """
 
     def __init__(self, login: Login, watch_s: int = 120) -> None:
-        self._login, self._watch_s = login, watch_s
+        self._login = login
+        self._watch_s = watch_s
         self._http = httpx.Client(
             base_url=login.server,
             verify=login.tls(),
@@ -108,7 +111,8 @@ class Client:
 
         The server limits only the number of objects, so that number follows the sizes in the previous page.
         """
-        after, limit = "", _FIRST_PAGE
+        after = ""
+        limit = _FIRST_PAGE
         while True:
             try:
                 with self._answer("GET", path, {**query, "limit": str(limit), "continue": after}, None, "") as response:
@@ -155,7 +159,8 @@ class Client:
         token = self._login.token()
         headers = ({"Authorization": f"Bearer {token}"} if token else {}) | ({"Content-Type": media} if body else {})
         timeout = httpx.Timeout(_REQUEST_S, read=self._watch_s + 15 if "watch" in query else 3 * _REQUEST_S)
-        given, content = {name: text for name, text in query.items() if text}, orjson.dumps(body) if body else None
+        given = {name: text for name, text in query.items() if text}
+        content = orjson.dumps(body) if body else None
         try:
             with self._http.stream(
                 method, path, params=given, headers=headers, content=content, timeout=timeout

@@ -36,11 +36,16 @@ class Collector:
 
     def __init__(self, context: Context, client: Client, checkpoints: Checkpoints, outlet: Outlet, site: str) -> None:
         self.sent = self.vanished = 0
-        self._options, self._client, self._checkpoints, self._outlet = context.kubernetes, client, checkpoints, outlet
-        self._events, self._changed = JobEvents(context), ChangedNodes()
+        self._options = context.kubernetes
+        self._client = client
+        self._checkpoints = checkpoints
+        self._outlet = outlet
+        self._events = JobEvents(context)
+        self._changed = ChangedNodes()
         self._state = checkpoints.load()
         if self._state.site != (site := f"{site} finalizer={self._options.finalizer}"):
-            self._state.site, self._state.versions = site, {}
+            self._state.site = site
+            self._state.versions = {}
         self._unlisted: dict[str, set[str]] = {}  # open jobs that the current list has not shown yet
         self._batch: list[Event] = []
         self._ended: set[tuple[str, str]] = set()
@@ -97,7 +102,8 @@ class Collector:
         self._has_changed = self._has_changed or bool(self._ended or self._versions)
         is_first = not self._versions.keys() <= self._state.versions.keys()  # Without it, nothing could resume.
         self._state.versions |= self._versions
-        self._ended, self._versions = set(), {}
+        self._ended = set()
+        self._versions = {}
         if is_first or (self._has_changed and time.monotonic() - self._saved_at > _SAVE_S):
             self.save()
 
@@ -108,7 +114,9 @@ class Collector:
         self._saved_at = time.monotonic()
 
     def _take_object(self, item: Item) -> None:
-        stream, found, is_deleted = item.stream, item.object, item.type == "DELETED"
+        stream = item.stream
+        found = item.object
+        is_deleted = item.type == "DELETED"
         has_left = is_deleted and self._still_exists(item)
         read = {JOBS: self._events.job, PODS: self._events.pod}.get(stream.resource, self._events.other)
         events = read(found, is_deleted and not has_left)
@@ -155,4 +163,4 @@ class Collector:
             if error.status not in (400, 403):
                 raise
             text = f"{error}; allow patch on jobs, and see 'finality kubernetes release'"
-            SERVICE_LOG.begins("finalizer_refused", text, calm_s=60.0)  # One Job must not stop the others.
+            SERVICE_LOG.begins("finalizer_refused", text, quiet_period_s=60.0)  # One Job must not stop the others.

@@ -58,7 +58,8 @@ class Watched:
 
     def take(self, item: Item) -> None:
         """Update the state with one item from a list or watch."""
-        stream, found = item.stream, item.object
+        stream = item.stream
+        found = item.object
         if item.type == "LISTING":
             self._listing[stream] = {}
         elif item.type == "LISTED":
@@ -93,8 +94,11 @@ class Controller:
     """One pass over all resources. `run` raises `DependencyError`; the next pass then continues."""
 
     def __init__(self, site: OpenSite, owners: Owners, watched: Watched) -> None:
-        self._site, self._owners, self._watched = site, owners, watched
-        self._options, self._instance = site.context.kubernetes, instance_of(site.context)
+        self._site = site
+        self._owners = owners
+        self._watched = watched
+        self._options = site.context.kubernetes
+        self._instance = instance_of(site.context)
         self._owned = owners.all()
         self._contracts = applied_contracts(site)
         self._sources: dict[tuple[str, str], str] = {}
@@ -164,7 +168,8 @@ class Controller:
 
     def _claim(self, ident: str, found: Box, current: str, wanted: str) -> bool:
         """Whether the wanted version must be applied. The owner is stored first, so that a crash cannot orphan it."""
-        owner, mine = self._owned.get(ident), (self._instance, _name_of(found))
+        owner = self._owned.get(ident)
+        mine = (self._instance, _name_of(found))
         is_mine = owner is not None and (owner.instance, owner.resource) == mine
         if current and (owner is None or current not in owner.versions):
             if current == wanted:
@@ -196,7 +201,8 @@ class Controller:
 
     def _release(self, ident: str) -> None:
         kind, tenant, name = ident.split("/")
-        versions, applied = self._owned[ident].versions, self._contracts.get((tenant, name))
+        versions = self._owned[ident].versions
+        applied = self._contracts.get((tenant, name))
         if kind == "contract" and applied is not None and applied.contract.version in versions:
             remove_contract(self._site, tenant, name)
             del self._contracts[tenant, name]

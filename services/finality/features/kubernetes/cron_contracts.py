@@ -40,7 +40,8 @@ def contract_name(cron_job: Box) -> str:
 
 def cron_of(schedule: str) -> tuple[str, str]:
     """A Kubernetes schedule in Finality's dialect, and the zone that it names. Raises `UsageError`."""
-    fields, zone = schedule.split(), ""
+    fields = schedule.split()
+    zone = ""
     if fields and fields[0].startswith(("TZ=", "CRON_TZ=")):
         zone = fields.pop(0).partition("=")[2]
     fields = _MACROS.get(" ".join(fields), " ".join(fields)).replace("?", "*").split()
@@ -60,7 +61,8 @@ def tree_of(
 
     `written` has the tenant's hand-written contracts. Raises `UsageError`.
     """
-    metadata, own = cron_job["metadata"], cron_job["spec"]
+    metadata = cron_job["metadata"]
+    own = cron_job["spec"]
     notes = {
         name[len(_PREFIX) :]: text
         for name, text in object_at(metadata, "annotations").items()

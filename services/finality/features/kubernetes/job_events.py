@@ -51,7 +51,8 @@ class JobEvents:
     """Maps objects to events. Each method raises `Rejected` for an object that cannot be read."""
 
     def __init__(self, context: Context) -> None:
-        self._options, instance = context.kubernetes, instance_of(context)
+        self._options = context.kubernetes
+        instance = instance_of(context)
         self._source_of = lru_cache(1_024)(lambda tenant: Kubernetes(SourceSettings(tenant, instance)))
         self._rules = EventRules("kubernetes", RuleSettings(context.redact, context.sources, secrets_of(context)))
         self._open: dict[str, Event] = {}  # by uid, without the facts of Pods
@@ -84,7 +85,8 @@ class JobEvents:
             return [ordered(event) for event in self._mapped(pod, is_deleted)]
         if (owner.get("apiVersion"), owner.get("kind")) != ("batch/v1", "Job"):
             return []
-        uid, own = owner["uid"], pod["metadata"]["uid"]
+        uid = owner["uid"]
+        own = pod["metadata"]["uid"]
         job = self._open.get(uid) or self._failed.get(uid)
         if job is not None and job.labels.get("namespace") != pod["metadata"].get("namespace"):
             return []  # Owner references are not trusted across namespaces.

@@ -63,7 +63,8 @@ class Term:
         """Handle one batch. After a `DependencyError`, the next call continues it."""
         self.collector.commit(may_go_on)
         until = min(stream.current_until() for stream in self._of_jobs if not stream.is_optional)
-        count, deadline = 0, time.monotonic() + _GATHER_S
+        count = 0
+        deadline = time.monotonic() + _GATHER_S
         is_drained = False
         while count < _BATCH and not is_drained and not self.collector.is_full:
             if not self._taken:

@@ -26,7 +26,10 @@ class Lease:
 
     def __init__(self, client: Client, namespace: str, name: str, may_lead: Callable[[], bool]) -> None:
         self.trouble = ""
-        self._client, self._namespace, self._name, self._may_lead = client, namespace, name, may_lead
+        self._client = client
+        self._namespace = namespace
+        self._name = name
+        self._may_lead = may_lead
         self._me = f"{socket.gethostname()}_{os.getpid()}"
         self._renewed_at = -_SAFE_S
         self._seen = ("", 0.0)
@@ -58,10 +61,12 @@ class Lease:
     def _compete(self, wants: bool) -> None:
         if not wants and not self.is_held():
             return
-        began, path = time.monotonic(), _LEASES.path(self._namespace, self._name)
+        began = time.monotonic()
+        path = _LEASES.path(self._namespace, self._name)
         found = self._client.find(path)
         lease: Box = found or {"metadata": {"name": self._name}}
-        holder, version = lease.get("spec", {}).get("holderIdentity"), lease["metadata"].get("resourceVersion", "")
+        holder = lease.get("spec", {}).get("holderIdentity")
+        version = lease["metadata"].get("resourceVersion", "")
         if version != self._seen[0]:
             self._seen = (version, began)
         if holder != self._me:

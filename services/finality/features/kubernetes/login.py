@@ -35,7 +35,9 @@ class Login:
         self.server = str(cluster["server"]).rstrip("/")
         self.proxy = cluster.get("proxy-url")
         self.namespace = namespace
-        self._cluster, self._user, self._folder = cluster, user, folder
+        self._cluster = cluster
+        self._user = user
+        self._folder = folder
         self._issued = (0.0, "")
 
     def tls(self) -> ssl.SSLContext:

@@ -57,7 +57,8 @@ def facts_of(pod: Box, earlier: PodFacts | None = None) -> PodFacts:
 
 
 def _cause_in(container: str, state: Box, is_stopped: bool) -> tuple[int, str, str]:
-    ended, waiting = object_at(state, "terminated"), object_at(state, "waiting")
+    ended = object_at(state, "terminated")
+    waiting = object_at(state, "waiting")
     said = text_at(ended, "message").strip()[-500:]
     if text_at(ended, "reason") == "OOMKilled":
         return 4, f"container {container} was OOMKilled", code("OOMKilled")

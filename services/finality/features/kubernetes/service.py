@@ -8,7 +8,7 @@ from contextlib import ExitStack
 
 from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import Retry
-from finality.core.metrics import Figure, by_label
+from finality.core.metrics import MetricSample, by_label
 from finality.features.kubernetes.checkpoint import Checkpoints
 from finality.features.kubernetes.client import Client
 from finality.features.kubernetes.collector import Collector
@@ -70,24 +70,25 @@ class KubernetesService:
             self._link.lead(term, epoch, self._lease.is_held)
         return count
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the component's metrics. Only the leader reports more than whether it leads."""
-        term, link = self._term, self._link
-        found = [Figure("finality_kubernetes_leader", term is not None)]
+        term = self._term
+        link = self._link
+        found = [MetricSample("finality_kubernetes_leader", term is not None)]
         if term is not None:
             found += [
-                Figure("finality_kubernetes_events_total", term.collector.sent),
-                Figure("finality_kubernetes_vanished_jobs_total", term.collector.vanished),
-                Figure("finality_kubernetes_broken_watches", len(term.troubles())),
+                MetricSample("finality_kubernetes_events_total", term.collector.sent),
+                MetricSample("finality_kubernetes_vanished_jobs_total", term.collector.vanished),
+                MetricSample("finality_kubernetes_broken_watches", len(term.troubles())),
             ]
         if term is not None and link is not None:
             counts = Counter((row.resource["kind"], row.reason) for row in link.results)
             found += [
-                Figure("finality_kubernetes_resources", count, labels) for labels, count in sorted(counts.items())
+                MetricSample("finality_kubernetes_resources", count, labels) for labels, count in sorted(counts.items())
             ]
-            found.append(Figure("finality_kubernetes_status_writes_total", link.statuses.writes))
+            found.append(MetricSample("finality_kubernetes_status_writes_total", link.statuses.writes))
             if link.guard is not None:
-                found.append(Figure("finality_kubernetes_cordoned_nodes", len(link.guard.cordoned)))
+                found.append(MetricSample("finality_kubernetes_cordoned_nodes", len(link.guard.cordoned)))
                 found += by_label("finality_kubernetes_evictions_total", link.guard.evictions)
         return found
 
@@ -99,7 +100,8 @@ class KubernetesService:
         return 1 if self._link is None else self._link.epoch()
 
     def _begin_term(self, epoch: int) -> Term:
-        link, options = self._link, self._options
+        link = self._link
+        options = self._options
         if link is not None and not FoldSwitch(link.site()).is_done():
             raise Retry("watching Kubernetes needs fold version 3; run 'finality site fold 3'")
         self._outlet = self._outlet or (HttpOutlet(options) if link is None else KafkaOutlet(link.site()))
@@ -120,4 +122,4 @@ class KubernetesService:
 
     def _report(self, troubles: list[str]) -> None:
         if trouble := next(filter(None, troubles), ""):
-            SERVICE_LOG.begins("kubernetes_away", trouble, calm_s=10.0)
+            SERVICE_LOG.begins("kubernetes_away", trouble, quiet_period_s=10.0)

@@ -124,7 +124,7 @@ class SiteLink:
             if self.guard is not None:
                 work(self.guard)
         except Retry as error:
-            SERVICE_LOG.begins("guard_failing", f"the guard cannot act: {error}", calm_s=90.0)
+            SERVICE_LOG.begins("guard_failing", f"the guard cannot act: {error}", quiet_period_s=90.0)
 
     def _batch_job(self, namespace: str, uid: str) -> str:
         context = self._shared.context

@@ -18,7 +18,7 @@ from finality.index.count_outcomes import Counted
 from finality.index.job_index import Subscriber
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.series_members import is_placeholder_key
 from finality.index.write_index import Change
 from finality.options import KubernetesOptions
@@ -36,8 +36,11 @@ class Statuses(Subscriber):
 
     def __init__(self, client: Client, options: KubernetesOptions, instance: str, jobs: IndexReader) -> None:
         self.writes = 0
-        self._client, self._options, self._instance, self._jobs = client, options, instance, jobs
-        self._misses: deque[Run] = deque(maxlen=_WAITING)
+        self._client = client
+        self._options = options
+        self._instance = instance
+        self._jobs = jobs
+        self._misses: deque[StoredRun] = deque(maxlen=_WAITING)
         self._told: dict[str, str] = {}  # the problem of each CronJob, by uid
 
     def written(self, changes: Sequence[Change], numbers: Mapping[int, int], epoch: int) -> None:
@@ -66,7 +69,8 @@ class Statuses(Subscriber):
         owners = {(row.contract.tenant, row.contract.name): row.resource for row in results if row.contract}
         for _ in range(min(len(self._misses), 50)):
             run = self._misses[0]
-            key, namespace = parse_job_key(run.job), run.labels.get("namespace", "")
+            key = parse_job_key(run.job)
+            namespace = run.labels.get("namespace", "")
             unmet = "; ".join(f"{name} {run.expected.get(name, '')}, got {run.actual.get(name)}" for name in run.delta)
             error = error_line(run.message)
             text = f"Contract {run.contract[0]} is {run.outcome or 'overdue'}: {unmet}. {error}".rstrip()
@@ -81,7 +85,8 @@ class Statuses(Subscriber):
 
     def _write(self, result: Result, copies: list[str]) -> None:
         found = result.resource
-        metadata, before = found["metadata"], found.get("status") or {}
+        metadata = found["metadata"]
+        before = found.get("status") or {}
         ready = {
             "type": "Ready",
             "status": str(result.reason == "Applied"),
@@ -106,9 +111,11 @@ class Statuses(Subscriber):
             self.writes += 1
 
     def _figures(self, result: Result, copies: list[str]) -> Box:
-        contract, now = result.contract, time.time_ns()
+        contract = result.contract
+        now = time.time_ns()
         assert contract is not None
-        counts, latest = Counter[Counted](), []
+        counts = Counter[Counted]()
+        latest = []
         for name in (contract.name, *copies):
             query = JobQuery(tenant=contract.tenant, contract=name, since=now - _WINDOW_NS)
             counts += self._jobs.outcomes_since((contract.tenant, name), [now - _WINDOW_NS], now + _WINDOW_NS)[0]
@@ -125,7 +132,8 @@ class Statuses(Subscriber):
 
     def _record(self, about: Box, reason: str, text: str) -> None:
         """Create an Event. Its name is a hash of its content, so that a retry creates no duplicate."""
-        digest, now = sha256(f"{about['uid']} {reason} {text}".encode()).hexdigest()[:16], rfc3339(time.time_ns())
+        digest = sha256(f"{about['uid']} {reason} {text}".encode()).hexdigest()[:16]
+        now = rfc3339(time.time_ns())
         event = {
             "metadata": {"name": f"finality.{digest}"},
             "involvedObject": about,

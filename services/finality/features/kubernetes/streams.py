@@ -63,7 +63,9 @@ class Stream:
     """
 
     def __init__(self, resource: Resource, namespace: str, selector: str = "", is_optional: bool = False) -> None:
-        self.resource, self.namespace, self.is_optional = resource, namespace, is_optional
+        self.resource = resource
+        self.namespace = namespace
+        self.is_optional = is_optional
         self.name = f"{resource.path(namespace)}?{selector}"
         self.trouble = ""
         self.started = threading.Event()
@@ -82,7 +84,10 @@ class Stream:
 
         `after` is a stream whose first list must be queued before this one's.
         """
-        self._client, self._items, self._stop, self._version = client, items, stop, version
+        self._client = client
+        self._items = items
+        self._stop = stop
+        self._version = version
         threading.Thread(target=self._run, args=(after,), name=f"watch {self.resource.plural}", daemon=True).start()
 
     def _run(self, after: Stream | None) -> None:
@@ -97,7 +102,8 @@ class Stream:
                 is_absent = error.status == 404 and self.is_optional
                 if error.status == 410 or is_absent or "Too large resource version" in str(error):
                     # A missing CRD has no objects, so its stream counts as current.
-                    self._version, self._is_open = "", is_absent
+                    self._version = ""
+                    self._is_open = is_absent
                     pause = _ABSENT_S if is_absent else 0.05
                 else:
                     self._fail(str(error))
@@ -124,7 +130,8 @@ class Stream:
             if self._stop.is_set():
                 return
             if frame is None:
-                self._is_open, self.trouble = True, ""
+                self._is_open = True
+                self.trouble = ""
             else:
                 self._version = frame["object"]["metadata"]["resourceVersion"]
                 self._put(Item(self, frame["type"], frame["object"], self._version))
@@ -139,4 +146,6 @@ class Stream:
                 continue
 
     def _fail(self, trouble: str) -> None:
-        self._closed_at, self._is_open, self.trouble = self.current_until(), False, trouble
+        self._closed_at = self.current_until()
+        self._is_open = False
+        self.trouble = trouble

@@ -29,7 +29,8 @@ _TIMEOUT_S = 10.0
 def review(request: Box, options: KubernetesOptions, others: Sequence[Contract]) -> Box:
     """The response to the request of an AdmissionReview."""
     response: Box = {"uid": request["uid"], "allowed": True}
-    found, before = request.get("object"), request.get("oldObject") or {}
+    found = request.get("object")
+    before = request.get("oldObject") or {}
     if not found or not found["metadata"].get("name") or before.get("spec") == found.get("spec"):
         return response  # A change of metadata alone, such as that of a finalizer, must never be blocked.
     tree = tree_of_resource({**found, "metadata": {**found["metadata"], "namespace": request["namespace"]}}, options)
@@ -51,7 +52,8 @@ class Webhook:
 
     def __init__(self, options: KubernetesOptions, contracts: Callable[[], Sequence[Contract]]) -> None:
         check_certificate(options.webhook_cert, options.webhook_key)
-        address, lock = address_of(options.webhook_listen, "kubernetes.webhook_listen"), threading.Lock()
+        address = address_of(options.webhook_listen, "kubernetes.webhook_listen")
+        lock = threading.Lock()
 
         class Handler(BaseHTTPRequestHandler):
             timeout = _TIMEOUT_S

@@ -18,9 +18,9 @@ from finality.features.objectives.report_inputs import ReportInputs
 from finality.index.job_query import OPEN
 from finality.index.report_queries import PeriodJobs, Place
 
-__all__ = ["MOST_DAYS", "checksum_of", "compliance_report", "iso", "period_of"]
+__all__ = ["MAX_DAYS", "checksum_of", "compliance_report", "iso", "period_of"]
 
-MOST_DAYS = 400
+MAX_DAYS = 400
 _DAY = 86_400 * 10**9
 
 
@@ -31,8 +31,8 @@ def period_of(since: int | None, until: int | None, now: int) -> tuple[int, int]
     first, last = (time + -time % 10**9 for time in (first, last))  # A report states its period in whole seconds.
     if not 0 <= first < last < 2**62:
         raise UsageError("the period is empty or out of range; choose a start after 1970 that is before the end")
-    if last - first > MOST_DAYS * _DAY:
-        raise UsageError(f"the period is longer than {MOST_DAYS} days; make one report for each year")
+    if last - first > MAX_DAYS * _DAY:
+        raise UsageError(f"the period is longer than {MAX_DAYS} days; make one report for each year")
     return first, last
 
 

@@ -1,7 +1,7 @@
 """Lists the runs of a compliance report with their verdicts, and decides in which period each one counts.
 
-An open run within its limits is shown at its start until it ends. Backfills and manual runs fill no slot, so they count
-at their ending.
+An open run within its limits is shown at its slot, or without one at its start until it ends. Backfills and manual runs
+fill no slot, so they count at their ending.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from finality.index.job_query import OPEN
 from finality.index.past_entries import period_time
 from finality.index.read_index import Row
 from finality.index.report_queries import JobEntries, PeriodJobs, Place
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.timeline.adapter.executions import execution_of, split_runs
 from finality.index.timeline.records import Execution
 from finality.index.timeline.verdicts import judge, judge_slot
@@ -38,7 +38,7 @@ class CountedRun:
     If the run is a missed slot, `late` is the job that reported for that slot afterwards.
     """
 
-    entries: list[tuple[Row, Run]]
+    entries: list[tuple[Row, StoredRun]]
     time: int
     category: str
     execution: Execution
@@ -46,7 +46,7 @@ class CountedRun:
     late: CountedRun | None = None
 
     @property
-    def run(self) -> Run:
+    def run(self) -> StoredRun:
         """The run as of its latest entry."""
         return self.entries[-1][1]
 

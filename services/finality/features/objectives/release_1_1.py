@@ -10,7 +10,7 @@ from finality.features.objectives.counted_runs import ContractRuns, CountedRun
 from finality.features.schedules.validation_and_slots import fault_of, slots
 from finality.index.past_entries import period_time
 from finality.index.report_queries import JobEntries
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.series_members import DAY, is_placeholder_key
 from finality.index.timeline.adapter.executions import lacks_lost_report
 
@@ -41,7 +41,7 @@ class ReleasedRuns(ContractRuns):
         self._merged.update((job.id, run.entries[-1][0].number) for run in runs)
         self._late |= {slot: runs[-1]} if slot else {}
 
-    def _candidates(self, missed: Run) -> Iterator[tuple[JobEntries, Run]]:
+    def _candidates(self, missed: StoredRun) -> Iterator[tuple[JobEntries, StoredRun]]:
         slot = missed.slot_ns
         for job, run, trigger in self._between(period_time(missed), period_time(missed)):
             if run.slot and run.slot == missed.slot and trigger not in UNSCHEDULED:
@@ -70,7 +70,7 @@ class ReleasedRuns(ContractRuns):
             if counts and run.time_ns > closes:
                 yield job, run
 
-    def _between(self, first: int, last: int) -> Iterator[tuple[JobEntries, Run, str]]:
+    def _between(self, first: int, last: int) -> Iterator[tuple[JobEntries, StoredRun, str]]:
         for job in self._jobs.between(self._place, (first, last + 1)):
             if not is_placeholder_key((run := job.rows[-1].run).job):
                 yield job, run, run.labels.get(TRIGGER, "scheduled")

@@ -19,7 +19,7 @@ from finality.features.schedules.unjudged_slots import unjudged_slots
 from finality.features.schedules.validation_and_slots import fault_of, slots
 from finality.features.series.settings_lookup import Registry
 from finality.index.report_queries import PeriodJobs, Place, Span
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.site.contract_changes import ContractHistory
 
 __all__ = ["NotedFacts", "Notice", "ReportInputs"]
@@ -47,7 +47,7 @@ class NotedFacts:
         self._registry = Registry(notes, lambda: now)
         self._unjudged = unjudged_slots(notes, now)
 
-    def excuse(self, run: Run) -> ExcusedRun | None:
+    def excuse(self, run: StoredRun) -> ExcusedRun | None:
         """The excuse that covers a run's latest attempt."""
         if (found := self._registry.excuse_of(run)) is None:
             return None

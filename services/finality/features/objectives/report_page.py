@@ -31,7 +31,7 @@ from finality.index.report_queries import PeriodJobs, Place
 
 __all__ = ["coverage_note", "percent", "report_page"]
 
-_MOST_ROWS = 20_000  # in the whole page; each list gets an equal share
+_MAX_ROWS = 20_000  # in the whole page; each list gets an equal share
 _LEGEND = (
     "A run is unsuccessful if it failed, took too long, never started, or broke another requirement of its contract. "
     "A repaired run succeeded afterwards or through a rerun, and counts as successful. An excused run counts as "
@@ -111,7 +111,7 @@ def report_page(report: ComplianceReport, jobs: PeriodJobs, inputs: ReportInputs
     title = f"Compliance report, {days[0]} to {days[-1]}"
     shows_tenant = len({row.tenant for row in report.contracts} | {row.tenant for row in report.without_contract}) > 1
     lists = sum(count > 0 for row in report.contracts for count in asdict(row.runs).values())
-    limit = max(1, _MOST_ROWS // max(1, lists + len(report.without_contract)))
+    limit = max(1, _MAX_ROWS // max(1, lists + len(report.without_contract)))
 
     sections = []
     figures = []

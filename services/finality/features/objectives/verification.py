@@ -30,7 +30,7 @@ from finality.features.series.settings_lookup import had_begun
 from finality.index.contract_version_cache import SplitLabels
 from finality.index.read_index import IndexReader
 from finality.index.report_queries import PeriodJobs, Place
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.tables import open_tables
 from finality.index.write_index import Change, IndexWriter, change_of
 from finality.kafka.read_backwards import blocks_before
@@ -81,7 +81,7 @@ class _StatedFacts(NotedFacts):
         self._excuses = {one.job: one for row in report.contracts for one in row.excuses}
         self._slots = {(row.tenant, row.contract): row.unjudged_slots for row in report.contracts}
 
-    def excuse(self, run: Run) -> ExcusedRun | None:
+    def excuse(self, run: StoredRun) -> ExcusedRun | None:
         """Return the saved report's excuse for this run, if the run had started when it was excused."""
         found = self._excuses.get(run.job)
         return found if found is not None and had_begun(run, moment_of(found.at, 0) // 10**6) else None

@@ -115,7 +115,9 @@ class CapacityLedger:
 
     def remove_node(self, cluster: str, name: str) -> None:
         """Remove a node. Its claims and Pods count against its zone again if it returns."""
-        self._classes, self._shares, self._capacities = {}, {}, None
+        self._classes = {}
+        self._shares = {}
+        self._capacities = None
         if (node := self.nodes[cluster].pop(name, None)) is not None:
             self.zones[cluster, node.zone].add(-node.use.cpu, -node.use.memory)
             if node.use == Use():
@@ -171,7 +173,8 @@ class CapacityLedger:
         return True
 
     def _count(self, claim: Claim, sign: int) -> None:
-        cpu, memory = sign * claim.cpu, sign * claim.memory
+        cpu = sign * claim.cpu
+        memory = sign * claim.memory
         self._uses[claim.cluster, claim.node].add(cpu, memory)
         self.tenants[claim.tenant].add(cpu, memory)
         if self.tenants[claim.tenant] == Use():

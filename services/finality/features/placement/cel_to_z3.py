@@ -37,7 +37,8 @@ def formula_of(source: str, terms: Any) -> Any:
 
 class _Parser:
     def __init__(self, source: str, terms: Any) -> None:
-        self._tokens, self._terms = _tokens(source)[::-1], terms
+        self._tokens = _tokens(source)[::-1]
+        self._terms = terms
 
     def expect(self, text: str) -> None:
         if self._next != text:

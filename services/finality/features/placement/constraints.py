@@ -53,7 +53,8 @@ def _faults(policy: Policy, ability: Ability, best: float | None) -> Iterator[tu
         elif ability.delay_ms > most:
             yield True, f"has a delay of {ability.delay_ms:g} ms, above {most:g} ms"
     if (drop := limits.allowed_precision_drop_percent) is not None:
-        metric, value = limits.precision_metric, ability.metrics.get(limits.precision_metric)
+        metric = limits.precision_metric
+        value = ability.metrics.get(limits.precision_metric)
         if value is None or best is None:
             yield False, f"has an unknown {metric}"
         elif value < round(best - abs(best) * drop / 100, 12):

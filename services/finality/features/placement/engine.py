@@ -5,7 +5,7 @@ engine therefore *holds* a Pod's request on every node that passed the filter, u
 has waited for long gets the same kind of hold on one node, as a *reservation*, so that small jobs cannot starve it.
 
 A claim leaves a cluster if at least two of the series' last ten runs there missed, and that is more than its objective
-allows.
+allows. It stays unless another cluster with room does better.
 """
 
 from __future__ import annotations
@@ -147,7 +147,8 @@ class Engine:
         """Filter out the nodes that violate a hard constraint: required stability, or a policy."""
         stability = ranking.request.stability
         if stability.is_required:
-            objection, report = stability.objection, self._reports.get
+            objection = stability.objection
+            report = self._reports.get
             ranking.drop([(node, reason) for node in ranking.nodes if (reason := objection(report(node.name)))])
         elif stability.hours is not None or stability.drift is not None:
             ranking.remarks.append('The stability limits were ignored, because require-stable-resources is not "true".')
@@ -167,7 +168,8 @@ class Engine:
 
         Reservations count only if they belong to older requests.
         """
-        request, held = ranking.request, Counter[str]()
+        request = ranking.request
+        held = Counter[str]()
         holds = [row for row in self._holds.values() if row.since < since]
         for hold in holds:
             held[hold.request.tenant] += 0 if hold.since else hold.request.cpu
@@ -180,9 +182,12 @@ class Engine:
             ranking.remarks.append("The tenant is above its quota, and borrows idle capacity.")
 
     def _room(self, request: Request, holds: Sequence[_Hold]) -> Callable[[Node], str]:
-        cpu, memory, full = request.cpu, request.memory, {}
+        cpu = request.cpu
+        memory = request.memory
+        full = {}
         for zone in self.book.capacities():
-            use, (most_cpu, most_memory) = self.book.zones[zone], self.book.quota(zone)
+            use = self.book.zones[zone]
+            (most_cpu, most_memory) = self.book.quota(zone)
             more = [request, *(row.request for row in holds if zone in row.zones)]
             if use.cpu + sum(r.cpu for r in more) > most_cpu or use.memory + sum(r.memory for r in more) > most_memory:
                 full[zone] = f"the quota of zone {zone[1] or '(none)'} is used up"
@@ -190,7 +195,8 @@ class Engine:
         all_memory = memory + sum(row.request.memory for row in holds)
 
         def objection(node: Node) -> str:
-            free_cpu, free_memory = node.cpu - node.use.cpu, node.memory - node.use.memory
+            free_cpu = node.cpu - node.use.cpu
+            free_memory = node.memory - node.use.memory
             if free_cpu < cpu or free_memory < memory:
                 return _NO_ROOM
             if free_cpu < all_cpu or free_memory < all_memory:
@@ -206,7 +212,9 @@ class Engine:
 
         Return the outcome scores that are below 1.
         """
-        tenant, series, now = ranking.request.tenant, ranking.request.series, ranking.at
+        tenant = ranking.request.tenant
+        series = ranking.request.series
+        now = ranking.at
         missed = {name: row for name, row in view.nodes.items() if row.misses}
         trials = {name for name, row in missed.items() if self.evidence.is_on_trial(tenant, series, name, row, now)}
         avoided = {
@@ -237,7 +245,8 @@ class Engine:
         """Keep only one cluster's nodes: that of the series' last run, unless it is full or the objective is at risk
         there.
         """
-        order, offered = ranking.request.clusters, {node.cluster for node in ranking.nodes}
+        order = ranking.request.clusters
+        offered = {node.cluster for node in ranking.nodes}
         risks = {name: m / runs for name, (m, runs) in view.clusters.items() if m >= 2 and m / runs > 1 - objective}
         chosen = min(offered, key=lambda n: (risks.get(n, 0.0), n != view.cluster, order.index(n)), default="")
         reasons = dict.fromkeys(offered - {chosen}, f"cluster {chosen} is preferred")

@@ -1,7 +1,8 @@
 """Derives the performance of nodes, node classes and clusters from recent outcomes. Times are in seconds.
 
-An avoided node gets one trial run at a time, once the series has run elsewhere three times for each miss (15 at most).
-Each further miss doubles the wait, up to 16 times.
+An avoided node gets one trial run at a time, once the series has run elsewhere three times for each miss in a row (15
+at most), and `retry_after` has passed since the last miss. Each miss after the second doubles that wait, up to 16 times
+`retry_after`.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from typing import NamedTuple
 
 from finality.features.placement.nodes import Ability
 
-__all__ = ["WINDOW_S", "Evidence", "Located", "NodeRecord", "Run", "SeriesView"]
+__all__ = ["WINDOW_S", "Evidence", "Located", "NodeRecord", "NodeRun", "SeriesView"]
 
 WINDOW_S = 14 * 86_400
 _SERIES = 5_000
@@ -24,13 +25,16 @@ _ALL_RUNS = 200_000
 _NODES = 50_000
 _FADE = 0.3  # the weight of a run relative to the next one on the same node
 _HALF_LIFE_S = 3_600.0  # of a node's misses across all series
-_CLASS_RUNS, _FEW = 20, 3
+_CLASS_RUNS = 20
+_FEW = 3
 _CLUSTER_RUNS = 10
-_VIEW_S, _PENALTIES_S = 60.0, 0.5  # how long these summaries are reused
+# how long these summaries are reused
+_VIEW_S = 60.0
+_PENALTIES_S = 0.5
 Located = Mapping[str, tuple[str, str]]  # the cluster and the class of each node, by name
 
 
-class Run(NamedTuple):
+class NodeRun(NamedTuple):
     """A run that ended on a node."""
 
     job: str
@@ -74,7 +78,7 @@ class SeriesView(NamedTuple):
 
 class _Series:
     def __init__(self) -> None:
-        self.runs: dict[str, Run] = {}
+        self.runs: dict[str, NodeRun] = {}
         self.misses = 0
         self.contract = ""
         self.trials: dict[str, float] = {}  # when each node was last given another chance
@@ -95,14 +99,16 @@ class Evidence:
         self._count = 0
         self._penalties: tuple[float, dict[str, float]] = (0.0, {})
 
-    def add(self, tenant: str, series: str, contract: str, run: Run) -> None:
+    def add(self, tenant: str, series: str, contract: str, run: NodeRun) -> None:
         """Record a finished run. A second outcome of the same job replaces the first."""
         known = self._series.pop((tenant, series), None)
         own = self._series[tenant, series] = known or _Series()
         earlier = own.runs.get(run.job)
         if earlier is None:
             self._blame(run, run.missed - own.misses / (len(own.runs) + 1))
-        own.runs[run.job], own.contract, own.view = run, contract, None
+        own.runs[run.job] = run
+        own.contract = contract
+        own.view = None
         own.misses += run.missed - (earlier is not None and earlier.missed)
         own.trials.pop(run.node, None)
         self._count += earlier is None
@@ -165,7 +171,7 @@ class Evidence:
             own.view = (now + _VIEW_S, len(located), view)
         return own.view[2]
 
-    def _blame(self, run: Run, excess: float) -> None:
+    def _blame(self, run: NodeRun, excess: float) -> None:
         at, runs, before = self._nodes.pop(run.node, (run.at, 0.0, 0.0))
         left = 0.5 ** (max(0.0, run.at - at) / _HALF_LIFE_S)
         self._nodes[run.node] = (max(at, run.at), runs * left + 1, before * left + excess)
@@ -173,13 +179,15 @@ class Evidence:
             self._nodes.popitem(last=False)
 
 
-def _records(runs: list[Run], retry_s: float) -> dict[str, NodeRecord]:
+def _records(runs: list[NodeRun], retry_s: float) -> dict[str, NodeRecord]:
     """Summarize runs, given newest first, by node. A node is suspect only if the series does better elsewhere."""
     places: dict[str, list[int]] = {}
     for place, run in enumerate(runs):
         places.setdefault(run.node, []).append(place)
     on_nodes = [run.node for run in runs if run.missed]
-    found, all_misses, with_misses = {}, len(on_nodes), set(on_nodes)
+    found = {}
+    all_misses = len(on_nodes)
+    with_misses = set(on_nodes)
     for node, own in places.items():
         if node not in with_misses:
             found[node] = _CLEAN[min(len(own), len(_CLEAN) - 1)]
@@ -195,12 +203,12 @@ def _records(runs: list[Run], retry_s: float) -> dict[str, NodeRecord]:
     return found
 
 
-def _by_class(runs: list[Run], located: Located) -> tuple[dict[str, Ability], dict[str, float]]:
+def _by_class(runs: list[NodeRun], located: Located) -> tuple[dict[str, Ability], dict[str, float]]:
     """Return each node class's p90 latency and median metrics, and the time of its latest run.
 
     A statistic needs at least three values.
     """
-    groups: dict[str, list[Run]] = {}
+    groups: dict[str, list[NodeRun]] = {}
     for run in runs:
         if run.node in located and len(group := groups.setdefault(located[run.node][1], [])) < _CLASS_RUNS:
             group.append(run)
@@ -215,7 +223,7 @@ def _by_class(runs: list[Run], located: Located) -> tuple[dict[str, Ability], di
     return found, {kind: group[0].at for kind, group in groups.items()}
 
 
-def _by_cluster(runs: list[Run], located: Located) -> tuple[dict[str, tuple[int, int]], str]:
+def _by_cluster(runs: list[NodeRun], located: Located) -> tuple[dict[str, tuple[int, int]], str]:
     found: dict[str, tuple[int, int]] = {}
     for run in runs:
         if run.node in located:

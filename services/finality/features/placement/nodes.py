@@ -109,7 +109,8 @@ def classes_of(nodes: Iterable[Node]) -> dict[str, NodeClass]:
                 delays.append(value)
             elif value is not None and key.startswith(_METRIC):
                 metrics[key.removeprefix(_METRIC)] = min(value, metrics.get(key.removeprefix(_METRIC), value))
-        cpu, is_preemptible = sum(node.cpu for node in group if not node.closed), all(n.is_preemptible for n in group)
+        cpu = sum(node.cpu for node in group if not node.closed)
+        is_preemptible = all(n.is_preemptible for n in group)
         found[name] = NodeClass(len(group), cpu, is_preemptible, Ability(max(delays, default=None), metrics))
     return found
 

@@ -14,7 +14,9 @@ from finality.kafka.client.read_to_end import end_offsets, offsets_at, read_to_e
 
 __all__ = ["CLAIMS", "DECISIONS", "SEARCHED", "placements_of", "recent_placements"]
 
-CLAIMS, DECISIONS = 0, 1  # the partitions of the topic
+# the partitions of the topic
+CLAIMS = 0
+DECISIONS = 1
 SEARCHED = 20_000  # decisions that one query reads at most
 _MARGIN_MS = 60_000
 _decode = msgspec.json.Decoder(Placement).decode

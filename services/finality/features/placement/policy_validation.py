@@ -86,7 +86,9 @@ def admit_policies(
         raise UsageError("checking a policy needs the package z3-solver: install finality[placement]")
     from finality.features.placement.satisfiability_solver import Terms, solve
 
-    terms, deadline, seen = Terms(), monotonic() + limit_s, set()
+    terms = Terms()
+    deadline = monotonic() + limit_s
+    seen = set()
     conflicts: list[tuple[str, tuple[str, ...]]] = []
     for jobs, contract, delivered in _cases(policies, contracts, capacity.delivered.get(tenant, Delivered({}))):
         group = [policy for policy in policies if _covers(policy, jobs)]

@@ -41,7 +41,8 @@ class Sharing:
         self.fragmentation = 0.0
         self.rebalancings: deque[Rebalancing] = deque(maxlen=20)
         self.rebalanced = 0
-        self._book, self._listed = book, listed
+        self._book = book
+        self._listed = listed
         self._waiters: dict[str, _Waiter] = {}
         self._active: dict[str, float] = {}  # when each unlisted tenant last used or requested capacity
         self._sizes: deque[tuple[int, int]] = deque(maxlen=200)
@@ -102,7 +103,8 @@ class Sharing:
 
     def is_entitled(self, request: Request, held: int = 0) -> bool:
         """Whether the request is within its tenant's quota. A tenant that uses nothing may always run one job."""
-        used, share = self.used(request.tenant) + held, self.quotas.shares.get(request.tenant, 0.0)
+        used = self.used(request.tenant) + held
+        share = self.quotas.shares.get(request.tenant, 0.0)
         return not self._listed or not used or used + request.cpu <= share * self.capacity()
 
     def objection(self, request: Request, held: Mapping[str, int]) -> str:
@@ -112,7 +114,8 @@ class Sharing:
         """
         if not request.cpu or self.is_entitled(request, held.get(request.tenant, 0)):
             return ""
-        capacity, shares = self.capacity(), self.quotas.shares
+        capacity = self.capacity()
+        shares = self.quotas.shares
         used = {name: self.used(name) + held.get(name, 0) for name in shares}
         needed = sum(
             min(cpu, max(0.0, shares[name] * capacity - used[name]))
@@ -144,7 +147,8 @@ class Sharing:
 
     def rows(self) -> list[TenantQuota]:
         """The state of each quota."""
-        quotas, capacity = self.quotas, self.capacity()
+        quotas = self.quotas
+        capacity = self.capacity()
         return [
             TenantQuota(
                 name,

@@ -12,9 +12,12 @@ __all__ = ["Move", "Quotas", "divide"]
 
 _BASES: dict[SlaClass, float] = {"gold": 1.5, "silver": 1.0, "bronze": 0.7}
 _LEAST_RISK = 0.1
-_HOT, _HOT_SAMPLES = 0.9, 3
+_HOT = 0.9
+_HOT_SAMPLES = 3
 _FRAGMENTED = 0.25
-_CAP, _CAP_TO_BRONZE = 0.15, 0.08  # of the giver's quota, in one rebalancing
+# of the giver's quota, in one rebalancing
+_CAP = 0.15
+_CAP_TO_BRONZE = 0.08
 _SMALLEST_MOVE = 1e-6
 
 
@@ -73,11 +76,13 @@ class Quotas:
 
         Rebalance the quotas on sustained load or fragmentation, and return the moves.
         """
-        self.met, cause = met, ""
+        self.met = met
+        cause = ""
         for tenant, share in self.shares.items():
             samples = self._samples.setdefault(tenant, deque(maxlen=_HOT_SAMPLES))
             samples.append((use.get(tenant, 0) > _HOT * share * capacity, met.get(tenant)))
-            first, last = samples[0][1], samples[-1][1]
+            first = samples[0][1]
+            last = samples[-1][1]
             is_falling = first is not None and last is not None and last < first
             if len(samples) == _HOT_SAMPLES and is_falling and all(is_hot for is_hot, _ in samples):
                 cause = "sustained load"
@@ -93,12 +98,14 @@ class Quotas:
         gaps = {tenant: target - self.shares[tenant] for tenant, target in self.targets().items()}
         moves = []
         for giver in sorted(gaps, key=gaps.__getitem__):
-            left, left_to_bronze = _CAP * self.shares[giver], _CAP_TO_BRONZE * self.shares[giver]
+            left = _CAP * self.shares[giver]
+            left_to_bronze = _CAP_TO_BRONZE * self.shares[giver]
             for taker in sorted(gaps, key=gaps.__getitem__, reverse=True):
                 is_bronze = self.classes[taker] == "bronze"
                 share = min(-gaps[giver], gaps[taker], left, left_to_bronze if is_bronze else left)
                 if share > _SMALLEST_MOVE:
-                    left, left_to_bronze = left - share, left_to_bronze - share * is_bronze
+                    left = left - share
+                    left_to_bronze = left_to_bronze - share * is_bronze
                     for tenant, change in ((giver, -share), (taker, share)):
                         self.shares[tenant] += change
                         gaps[tenant] -= change

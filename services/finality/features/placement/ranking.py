@@ -16,9 +16,13 @@ from finality.features.placement.request import Request
 
 __all__ = ["Ranking", "health_of"]
 
-_OUTCOMES, _HEALTH, _FREE = 60, 20, 20  # points
+# points
+_OUTCOMES = 60
+_HEALTH = 20
+_FREE = 20
 _UNKNOWN_HEALTH = 0.5
-_NAMED, _SCORED = 20, 5
+_NAMED = 20
+_SCORED = 5
 _Parts = tuple[float, float, float | None, float, float | None]
 
 
@@ -42,7 +46,9 @@ class Ranking:
     """
 
     def __init__(self, request: Request, nodes: list[Node], now: float) -> None:
-        self.request, self.nodes, self.at = request, nodes, now
+        self.request = request
+        self.nodes = nodes
+        self.at = now
         self.candidates = len(nodes)
         self.filtered: dict[str, list[str]] = {}
         self.short: list[Node] = []
@@ -73,11 +79,17 @@ class Ranking:
 
         If `topology` is given, the preferred labels decide half of the total.
         """
-        cpu, memory, scores = self.request.cpu, self.request.memory, self.scores
+        cpu = self.request.cpu
+        memory = self.request.memory
+        scores = self.scores
         for node in self.nodes:
-            name, use = node.name, node.use
-            by_cpu, by_memory = (use.cpu + cpu) / (node.cpu or 1), (use.memory + memory) / (node.memory or 1)
-            record, state, free = outcomes.get(name, 1.0), health.get(name), 1 - max(by_cpu, by_memory)
+            name = node.name
+            use = node.use
+            by_cpu = (use.cpu + cpu) / (node.cpu or 1)
+            by_memory = (use.memory + memory) / (node.memory or 1)
+            record = outcomes.get(name, 1.0)
+            state = health.get(name)
+            free = 1 - max(by_cpu, by_memory)
             total = _OUTCOMES * record + _HEALTH * (_UNKNOWN_HEALTH if state is None else state) + _FREE * free
             if topology is None:
                 scores[name] = (total, record, state, free, None)

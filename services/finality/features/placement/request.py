@@ -14,11 +14,9 @@ from finality.core.results.node_reports import NodeReport
 __all__ = ["Request", "Stability", "stability_of"]
 
 _PREFIXES = ("finality.dev/", "scheduler.k8s.io/")
-_REQUIRE, _LIFETIME, _DRIFT = (
-    "require-stable-resources",
-    "min-remaining-lifetime-hours",
-    "exclude-node-if-cpu-drift-above",
-)
+_REQUIRE = "require-stable-resources"
+_LIFETIME = "min-remaining-lifetime-hours"
+_DRIFT = "exclude-node-if-cpu-drift-above"
 
 
 class Stability(NamedTuple):

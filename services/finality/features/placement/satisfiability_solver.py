@@ -21,12 +21,12 @@ from finality.features.placement.constraints import best_of
 from finality.features.placement.nodes import Ability, NodeClass
 from finality.features.placement.policy import Policy
 
-__all__ = ["Finding", "Terms", "solve"]
+__all__ = ["SolverResult", "Terms", "solve"]
 
 _Statement = tuple[str, Any]
 
 
-class Finding(NamedTuple):
+class SolverResult(NamedTuple):
     """The solver's result, which is unknown after a timeout. `conflict` has the statements that contradict."""
 
     verdict: Literal["satisfiable", "impossible", "unknown"]
@@ -87,7 +87,7 @@ def solve(
     classes: Mapping[str, NodeClass] = {},
     delivered: Mapping[str, Ability] = {},
     deadline: float = 0.0,
-) -> Finding:
+) -> SolverResult:
     """Check whether a run could satisfy the contract and the policies on one of the node classes.
 
     `deadline` is on the monotonic clock. Without classes, the capacity is not checked.
@@ -110,14 +110,14 @@ def solve(
     solver.add(*(z3.Implies(switch, formula) for switch, (_, formula) in zip(switches, statements, strict=True)))
     try:
         if _holds(solver, switches, deadline):
-            return Finding("satisfiable")
+            return SolverResult("satisfiable")
     except _Unknown:
-        return Finding("unknown")
+        return SolverResult("unknown")
     in_core = {str(switch) for switch in solver.unsat_core()}
     chosen = [number for number, switch in enumerate(switches) if str(switch) in in_core]
     with suppress(_Unknown):  # The set is impossible in any case; without time, the conflict is only less concise.
         chosen = _smallest(terms, solver, switches, deadline)
-    return Finding("impossible", tuple(statements[number][0] for number in chosen))
+    return SolverResult("impossible", tuple(statements[number][0] for number in chosen))
 
 
 def _holds(solver: Any, assumed: Sequence[Any], deadline: float) -> bool:
@@ -178,10 +178,12 @@ def _of_contract(terms: Terms, contract: Contract) -> Iterator[_Statement]:
 def _of_policy(
     terms: Terms, policy: Policy, classes: Mapping[str, NodeClass], abilities: Mapping[str, Ability]
 ) -> Iterator[_Statement]:
-    name, limits = f"policy {policy.key[1]}", policy.spec.constraints
+    name = f"policy {policy.key[1]}"
+    limits = policy.spec.constraints
     if (most := limits.max_end_to_end_delay_ms) is not None:
         yield f"{name} allows a delay of at most {most:g} ms", terms.real("latency_ms") <= terms.number(most)
-    metric, drop = limits.precision_metric, limits.allowed_precision_drop_percent
+    metric = limits.precision_metric
+    drop = limits.allowed_precision_drop_percent
     if drop is not None and (best := best_of(abilities, metric)) is not None:
         least = round(best - abs(best) * drop / 100, 12)
         text = f"{name} needs a {metric} of at least {least:g}, which is {drop:g} % below the best class"

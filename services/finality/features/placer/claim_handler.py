@@ -36,12 +36,14 @@ class ClaimsFront:
     """
 
     def __init__(self, desk: PlacerState, has_ended: Callable[[str], bool]) -> None:
-        self._desk, self._has_ended = desk, has_ended
+        self._desk = desk
+        self._has_ended = has_ended
         self._longest_s = desk.options.seconds("max_lease")
 
     def claim(self, asked: ClaimAsked) -> ClaimGranted:
         """Grant or renew a claim, and return once Kafka has it."""
-        desk, request = self._desk, self._request_of(asked)
+        desk = self._desk
+        request = self._request_of(asked)
         lease_s = asked.lease_seconds or min(_LEASE_S, self._longest_s)
         if asked.job and self._has_ended(asked.job):
             raise Failed(f"job {asked.job[:200]} has already ended; name the job that is about to run")
@@ -58,7 +60,8 @@ class ClaimsFront:
                 if desk.journal is not journal or request.key in desk.engine.book.claims:
                     raise Retry("the claim changed while this request was waiting; send it again")
                 desk.engine.grant(request, node, time.time() + lease_s, time.time())
-            granted, number = self._shown(desk.engine.book.claims[request.key]), desk.store(request.key)
+            granted = self._shown(desk.engine.book.claims[request.key])
+            number = desk.store(request.key)
         journal.confirm(number)
         if ranking is not None:
             with desk.lock:
@@ -87,7 +90,8 @@ class ClaimsFront:
 
         Return False if the request needs a new placement.
         """
-        engine, now = self._desk.engine, time.time()
+        engine = self._desk.engine
+        now = time.time()
         if (known := engine.book.claims.get(request.key)) is not None:
             if (known.cpu, known.memory, known.job) != (request.cpu, request.memory, request.job):
                 raise Failed(f"claim {request.id} exists with another size or job; release it, or use another ID")
@@ -118,7 +122,8 @@ class ClaimsFront:
     def _request_of(self, asked: ClaimAsked) -> Request:
         _refuse_reserved(asked.id)
         try:
-            cpu, memory = millicores_of(asked.cpu), bytes_of(asked.memory)
+            cpu = millicores_of(asked.cpu)
+            memory = bytes_of(asked.memory)
         except ValueError as error:
             raise UsageError(f"cpu or memory: {error}") from None
         if not cpu:

@@ -94,9 +94,15 @@ class Journal:
     """
 
     def __init__(self, kafka: KafkaSettings, topic: str) -> None:
-        self.replay, self.trouble, self.is_fenced, self.heard_at = Replay(), "", False, time.monotonic()
-        self._topic, self._writer, self._written = topic, token_hex(8), -1
-        self._changed, self._is_closed = threading.Condition(), False
+        self.replay = Replay()
+        self.trouble = ""
+        self.is_fenced = False
+        self.heard_at = time.monotonic()
+        self._topic = topic
+        self._writer = token_hex(8)
+        self._written = -1
+        self._changed = threading.Condition()
+        self._is_closed = False
         with ExitStack() as opened:
             start = offsets_at(kafka, topic, (CLAIMS,), time.time_ns() // 10**6 - _WINDOW_MS)
             self._reader = KafkaReader(kafka, topic, start, SystemClock(), dense=True)

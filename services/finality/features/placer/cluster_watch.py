@@ -37,8 +37,11 @@ class ClusterWatch:
     """
 
     def __init__(self, desk: PlacerState, name: str, client: Client, tenant_of: Callable[[str], str]) -> None:
-        self._desk, self._name, self._tenant_of = desk, name, tenant_of
-        self._stop, self._error = threading.Event(), ""
+        self._desk = desk
+        self._name = name
+        self._tenant_of = tenant_of
+        self._stop = threading.Event()
+        self._error = ""
         self._items: queue.Queue[Item] = queue.Queue(10_000)
         self._streams = (Stream(_NODES, ""), Stream(_PODS, ""))
         self._unlisted = set(self._streams)
@@ -78,7 +81,8 @@ class ClusterWatch:
                 self._desk.engine.uncounted[self._name] = f"the placer cannot read cluster {self._name}"
 
     def _take(self, item: Item) -> None:
-        is_node, found = item.stream.resource == _NODES, item.object
+        is_node = item.stream.resource == _NODES
+        found = item.object
         if item.type == "LISTED":
             if is_node:
                 self._listed_nodes[found["metadata"]["name"]] = self._node_of(found)
@@ -109,7 +113,8 @@ class ClusterWatch:
         return node_from(found, self._name, self._desk.options.class_label)
 
     def _pod_of(self, pod: Box) -> _Pod:
-        tenant, node = self._tenant_of(pod["metadata"]["namespace"]), pod["spec"].get("nodeName", "")
+        tenant = self._tenant_of(pod["metadata"]["namespace"])
+        node = pod["spec"].get("nodeName", "")
         use = Claim(tenant, claim_id_of(pod), self._name, node, *size_of(pod))
         return _Pod(use, (created_at(pod) or time.time()) if not node and is_unschedulable(pod) else None)
 
@@ -128,7 +133,8 @@ class ClusterWatch:
 
     def _set_pod(self, uid: str, pod: _Pod | None) -> None:
         """Update the ledger and the waiting requests for a Pod. `pod` is None if it has ended or was deleted."""
-        desk, engine = self._desk, self._desk.engine
+        desk = self._desk
+        engine = self._desk.engine
         if pod is not None and not pod.use.node:
             if pod.waits_since is not None:
                 self._waiting[uid] = f"{pod.use.tenant}/pod:{uid}"

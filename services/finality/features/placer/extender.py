@@ -32,11 +32,16 @@ class Extender:
     def __init__(
         self, desk: PlacerState, clients: Mapping[str, Client], tenant_of: Callable[[str], str], instance: str
     ) -> None:
-        self._desk, self._clients, self._tenant_of, self._instance = desk, clients, tenant_of, instance
+        self._desk = desk
+        self._clients = clients
+        self._tenant_of = tenant_of
+        self._instance = instance
 
     def filter(self, cluster: str, asked: Box) -> Box:
         """The nodes that may take the Pod, and the reason for each of the others."""
-        desk, pod, names = self._desk, asked["Pod"], _names_in(asked)
+        desk = self._desk
+        pod = asked["Pod"]
+        names = _names_in(asked)
         try:
             with desk.lock:
                 ranking = self._rank(cluster, pod, names)
@@ -89,13 +94,16 @@ class Extender:
         return self._desk.rank(msgspec.structs.replace(request, nodes=names, stability=stability))
 
     def _bind(self, cluster: str, uid: str, name: str) -> None:
-        desk, engine = self._desk, self._desk.engine
+        desk = self._desk
+        engine = self._desk.engine
         with desk.lock:
-            journal, ranking = desk.writer(), desk.pending.pop(uid, None)
+            journal = desk.writer()
+            ranking = desk.pending.pop(uid, None)
             node = engine.book.nodes[cluster].get(name)
             if ranking is None or node is None or not (name in ranking.scores or desk.options.advise):
                 raise Failed("the Pod has not passed the placer's filter for this node")
-            request, number = ranking.request, -1
+            request = ranking.request
+            number = -1
             if not desk.options.advise:
                 if reason := engine.uncounted.get(cluster) or engine.lacks_room(request, node, time.time()):
                     engine.withdraw(request.key)

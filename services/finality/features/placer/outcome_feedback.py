@@ -14,13 +14,12 @@ from finality.core.errors import FinalityError
 from finality.core.event import ENDED
 from finality.core.job_key import parse_job_key
 from finality.core.results.success_rate import Achieved
-from finality.features.placement.node_performance import WINDOW_S
-from finality.features.placement.node_performance import Run as NodeRun
+from finality.features.placement.node_performance import WINDOW_S, NodeRun
 from finality.features.placer.shared_state import PlacerState
 from finality.index.job_index import Subscriber
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.write_index import Change
 from finality.site.open_site import OpenSite
 
@@ -36,7 +35,8 @@ class Outcomes(Subscriber):
     """Records the outcomes of runs whose node is known, from their `node` label or from their claim."""
 
     def __init__(self, desk: PlacerState, jobs: IndexReader) -> None:
-        self._desk, self._jobs = desk, jobs
+        self._desk = desk
+        self._jobs = jobs
 
     def started(self, site: OpenSite, numbers: Mapping[int, int], epoch: int) -> None:
         """Load the newest runs that the index already has."""
@@ -88,13 +88,14 @@ class Outcomes(Subscriber):
             self._desk.release(key, "ended")
 
 
-def _has_ended(run: Run) -> bool:
+def _has_ended(run: StoredRun) -> bool:
     """Whether the run has really ended. An expired job has an outcome, but may still be running."""
     return bool(run.outcome) and run.phase in ENDED
 
 
-def _counted(run: Run, claimed: str) -> list[_Counted]:
-    node, ended = run.labels.get("node") or claimed, run.ended
+def _counted(run: StoredRun, claimed: str) -> list[_Counted]:
+    node = run.labels.get("node") or claimed
+    ended = run.ended
     if not node or ended is None or not (run.miss or run.outcome == "SATISFIED"):
         return []
     began = run.created or run.start

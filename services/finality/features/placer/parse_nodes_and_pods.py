@@ -33,7 +33,9 @@ def _amount(box: Box) -> tuple[int, int]:
 
 def node_from(found: Box, cluster: str, class_label: str) -> Node:
     """Convert a Kubernetes Node object to a placement `Node` with its allocatable size."""
-    labels, spec, status = object_at(found, "metadata", "labels"), object_at(found, "spec"), object_at(found, "status")
+    labels = object_at(found, "metadata", "labels")
+    spec = object_at(found, "spec")
+    status = object_at(found, "status")
     size = Use(*_amount(object_at(status, "allocatable")))
     node = node_of(cluster, found["metadata"]["name"], labels.get(_ZONE, ""), size, labels, class_label)
     is_ready = "Ready" in conditions(status, "True")
@@ -44,7 +46,8 @@ def node_from(found: Box, cluster: str, class_label: str) -> Node:
 
 def size_of(pod: Box) -> tuple[int, int]:
     """A Pod's millicores and bytes, as kube-scheduler counts them: with init containers, sidecars and overhead."""
-    spec, sizes = object_at(pod, "spec"), []
+    spec = object_at(pod, "spec")
+    sizes = []
     whole = object_at(spec, "resources", "requests")
     for at, name in enumerate(("cpu", "memory")):
         sidecars = peak = 0
@@ -85,11 +88,14 @@ def request_of(pod: Box, cluster: str, tenant: str, instance: str, knows: Callab
     `knows` returns whether a tenant's series has any runs. A Pod of a Job belongs to the Job's series. The Pod has only
     the Job's name, whose suffix may be generated.
     """
-    metadata, notes = pod["metadata"], annotations_of(pod)
-    namespace, (cpu, memory) = metadata["namespace"], size_of(pod)
+    metadata = pod["metadata"]
+    notes = annotations_of(pod)
+    namespace = metadata["namespace"]
+    (cpu, memory) = size_of(pod)
     owner = next((row for row in rows_of(metadata, "ownerReferences") if row.get("kind") == "Job"), None)
     if owner is None:
-        job, names = job_key(tenant, "kubernetes", instance, "pod", metadata["uid"]), [object_series(pod, "Pod")]
+        job = job_key(tenant, "kubernetes", instance, "pod", metadata["uid"])
+        names = [object_series(pod, "Pod")]
     else:
         job = job_key(tenant, "kubernetes", instance, "job", owner["uid"])
         names = [series_of(namespace, name) for name in (owner["name"], _SUFFIX.sub("", owner["name"]))]

@@ -7,7 +7,7 @@ from itertools import islice
 
 import msgspec
 
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.notes import Followed
 from finality.core.results.node_reports import NODES, NodeReport, nodes_in
 from finality.features.placement.decision_documents import (
@@ -24,18 +24,24 @@ from finality.features.placer.shared_state import PlacerState
 
 __all__ = ["Reporting"]
 
-_OFTEN_S, _SELDOM_S = 5.0, 60.0  # between two statuses that differ, and two that are the same
-_SERIES, _TENANTS = 50, 100  # for which it reports what each class has delivered
+# between two statuses that differ, and two that are the same
+_OFTEN_S = 5.0
+_SELDOM_S = 60.0
+# for which it reports what each class has delivered
+_SERIES = 50
+_TENANTS = 100
 
 
 class Reporting:
     """Reads and writes the placer's records in the notes topic.
 
-    Only the service's own thread uses it, except for `figures`.
+    Only the service's own thread uses it, except for `metrics`.
     """
 
     def __init__(self, desk: PlacerState, notes: Followed, site: str) -> None:
-        self._desk, self._notes, self._site = desk, notes, site
+        self._desk = desk
+        self._notes = notes
+        self._site = site
         self._policies_seen = self._nodes_seen = -1
         self._reports: dict[str, NodeReport] = {}
         self._reports_at = self._status_at = self._delivered_at = -_SELDOM_S
@@ -45,7 +51,8 @@ class Reporting:
     def read(self) -> None:
         """Load the current policies and the agents' reports into the placement engine."""
         self._notes.follow()
-        notes, desk = self._notes.notes, self._desk
+        notes = self._notes.notes
+        desk = self._desk
         if POLICIES.changes(notes) != self._policies_seen:
             self._policies_seen = POLICIES.changes(notes)
             policies: dict[str, list[Policy]] = {}
@@ -71,7 +78,8 @@ class Reporting:
             with self._desk.lock:
                 status = self._current()
             if status != self._status or now - self._status_at >= _SELDOM_S:
-                self._status, self._status_at = status, now
+                self._status = status
+                self._status_at = now
                 dated = msgspec.structs.replace(status, at=iso_time(time.time()))
                 STATUS.put(self._notes.notes, self._site, dated, time.time_ns())
         if now - self._delivered_at >= _SELDOM_S:
@@ -81,30 +89,33 @@ class Reporting:
                     self._delivered[tenant] = delivered
                     DELIVERED.put(self._notes.notes, tenant, delivered, time.time_ns())
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The metrics."""
         desk = self._desk
         with desk.lock:
-            status, results = self._current(), dict(desk.results)
-            found = [Figure("finality_placer_claims", len(desk.engine.book.claims))]
+            status = self._current()
+            results = dict(desk.results)
+            found = [MetricSample("finality_placer_claims", len(desk.engine.book.claims))]
         found += [
-            Figure("finality_placer_decision_seconds", desk.decision_s),
-            Figure("finality_placer_binding_seconds", desk.binding_s),
-            Figure("finality_placer_fragmentation_ratio", status.fragmentation),
-            Figure("finality_placer_rebalancings_total", desk.engine.sharing.rebalanced),
+            MetricSample("finality_placer_decision_seconds", desk.decision_s),
+            MetricSample("finality_placer_binding_seconds", desk.binding_s),
+            MetricSample("finality_placer_fragmentation_ratio", status.fragmentation),
+            MetricSample("finality_placer_rebalancings_total", desk.engine.sharing.rebalanced),
         ]
         for result in ("bound", "granted", "rejected", "advised", "unbound"):
-            found.append(Figure("finality_placer_decisions_total", results.get(result, 0), (result,)))
+            found.append(MetricSample("finality_placer_decisions_total", results.get(result, 0), (result,)))
         for row in status.quotas:
             for name, value in (("quota", row.quota), ("used", row.used), ("waiting", row.waiting)):
-                found.append(Figure(f"finality_placer_tenant_{name}_cores", value, (row.tenant, row.sla)))
+                found.append(MetricSample(f"finality_placer_tenant_{name}_cores", value, (row.tenant, row.sla)))
         for zone in status.zones:
             for name, value in (("capacity", zone.capacity), ("used", zone.used)):
-                found.append(Figure(f"finality_placer_zone_{name}_cores", value, (zone.cluster, zone.zone)))
+                found.append(MetricSample(f"finality_placer_zone_{name}_cores", value, (zone.cluster, zone.zone)))
         return found
 
     def _current(self) -> PlacerStatus:
-        desk, book, sharing = self._desk, self._desk.engine.book, self._desk.engine.sharing
+        desk = self._desk
+        book = self._desk.engine.book
+        sharing = self._desk.engine.sharing
         closed = "after a failover, the claims API accepts only renewals" if time.time() < desk.closed_until else ""
         return PlacerStatus(
             site=self._site,

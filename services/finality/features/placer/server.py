@@ -98,7 +98,8 @@ class PlacerServer:
             self._server = (_ServerV6 if ":" in address.host else _Server)((address.host, address.port), _Handler)
         except OSError as error:
             raise UsageError(f"--listen {address}: {error.strerror}; use a free address on this machine") from None
-        self._server.routes, self._server.tls = routes, tls
+        self._server.routes = routes
+        self._server.tls = tls
         self.address = Address(address.host, self._server.server_address[1])
         threading.Thread(target=self._server.serve_forever, args=(0.1,), name="placer", daemon=True).start()
 

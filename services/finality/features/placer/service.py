@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 
 from finality.core.errors import DependencyError
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.names import Names
 from finality.features.contracts.apply import applied_contracts
 from finality.features.kubernetes.client import Client
@@ -73,10 +73,13 @@ class PlacerService:
 
     def __init__(self, shared: Shared, address: Address) -> None:
         self._context = context = shared.context
-        self._kafka, self._site = KafkaSettings.of(context.site(shared.site).kafka), shared.site
+        self._kafka = KafkaSettings.of(context.site(shared.site).kafka)
+        self._site = shared.site
         self._desk = desk = PlacerState(context.placement)
         self._watches: dict[str, ClusterWatch] = {}
-        self._epoch, self._is_active, self._began = 0, True, 0.0
+        self._epoch = 0
+        self._is_active = True
+        self._began = 0.0
         self._due: dict[str, float] = {}
         for cluster, row in context.placement.clusters.items():
             for name, node in row.nodes.items():
@@ -117,10 +120,10 @@ class PlacerService:
         """Return why the placer cannot grant every claim, or "". At a standby site, it always counts as ready."""
         return (self._desk.trouble or "; ".join(list(self._desk.engine.uncounted.values()))) if self._is_active else ""
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the placer's metrics. Only the journal's writer reports quotas and zones."""
-        found = [Figure("finality_placer_ready", float(not self.lacks_readiness())), *self._index.figures()]
-        return found + ([] if self._desk.trouble else self._reporting.figures())
+        found = [MetricSample("finality_placer_ready", float(not self.lacks_readiness())), *self._index.metrics()]
+        return found + ([] if self._desk.trouble else self._reporting.metrics())
 
     def close(self) -> None:
         """Release the port and the connections. The claims stay in Kafka."""
@@ -128,8 +131,10 @@ class PlacerService:
 
     def _lead(self) -> None:
         """Become the claims journal's writer whenever this site is active and there is no usable journal."""
-        found, journal = self._active.epoch(), self._desk.journal
-        epoch, self._is_active = found.active.epoch if found else 1, found is None or found.active.site == self._site
+        found = self._active.epoch()
+        journal = self._desk.journal
+        epoch = found.active.epoch if found else 1
+        self._is_active = found is None or found.active.site == self._site
         if found is not None and not self._is_active:
             self._end(f"site {found.active.site} is active; use its placer")
         elif journal is not None and journal.is_fenced and time.monotonic() - journal.heard_at < _SILENCE_S:
@@ -144,12 +149,14 @@ class PlacerService:
 
         The former site's claims are not in this journal, so a new epoch starts by waiting for their leases to expire.
         """
-        desk, topic = self._desk, Names.of(self._context.namespace).placement
+        desk = self._desk
+        topic = Names.of(self._context.namespace).placement
         try:
             journal = Journal(self._kafka, topic)
         except TopicAbsent:
             raise DependencyError(f"topic {topic} is missing: run 'finality setup apply'") from None
-        last, wait_s = journal.replay.heartbeat, desk.options.seconds("max_lease") + _MARGIN_S
+        last = journal.replay.heartbeat
+        wait_s = desk.options.seconds("max_lease") + _MARGIN_S
         closed_until = last.closed_until if epoch in (1, last.epoch) else time.time() + wait_s
         self._epoch, self._due, self._began = epoch, {}, time.monotonic()
         with desk.lock:

@@ -117,7 +117,8 @@ class PlacerState:
         if placement.bind_ms is not None:
             self.binding_s.add(placement.bind_ms / 1_000)
         if placement.result == "rejected":
-            key, reasons = f"{placement.tenant}/{placement.id}", sorted(row.reason for row in placement.filtered)
+            key = f"{placement.tenant}/{placement.id}"
+            reasons = sorted(row.reason for row in placement.filtered)
             if key in self._rejected and self._rejected[key][1] == reasons:
                 return
             self._rejected[key] = (time.time() + _REPEAT_S, reasons)

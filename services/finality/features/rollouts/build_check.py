@@ -83,7 +83,8 @@ def check_partition(
     read.
     """
     checkpoint = None if site.is_mirrored else read_checkpoint(site.kafka, site.names, partition)
-    snapshot, start = _earlier_state(site, partition, tip.index - entries), None
+    snapshot = _earlier_state(site, partition, tip.index - entries)
+    start = None
     for saved in (checkpoint, snapshot):
         if isinstance(saved, Snapshot) and (saved is snapshot or is_certified(site, partition, saved)):
             state = restored_state(site, saved)
@@ -94,7 +95,8 @@ def check_partition(
         closing(site.reader("input", {partition: start.marker.offset + 1 if start else 0})) as inputs,
         closing(site.reader("log", {partition: start.marker.block_offset if start else 0})) as log,
     ):
-        starts, readers = {partition: start} if start else {}, (inputs, log)
+        starts = {partition: start} if start else {}
+        readers = (inputs, log)
         learner = Learner(site.genesis_value, [partition], site.home, "", readers, _NoAlerts(), lambda _: None, starts)
         return _compare(learner, partition, tip, entries, shown)
 
@@ -122,7 +124,8 @@ def _earlier_state(site: OpenSite, partition: int, index: int) -> Snapshot | Non
 def _compare(
     learner: Learner, partition: int, tip: LogTip, entries: int, shown: Callable[[int], None]
 ) -> PartitionResult:
-    place, heard = learner.places[partition], time.monotonic()
+    place = learner.places[partition]
+    heard = time.monotonic()
     counts = place.comparison.counts
     while counts.total() < entries and tip.index > place.skipped:
         if place.log.tip.index >= tip.index and place.input.position >= place.log.tip.position:

@@ -42,7 +42,8 @@ def stable_of(standing: Standing, new: Contract) -> Contract:
 
     Raises `UsageError` if none can start.
     """
-    place, title = (new.tenant, new.name), f"{new.tenant}/{new.name}"
+    place = (new.tenant, new.name)
+    title = f"{new.tenant}/{new.name}"
     if place not in standing.contracts:
         raise UsageError(
             f"contract {title} has no applied version to compare with; check it with 'finality contracts dry-run "

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from finality.core.contracts.contract import Contract
 from finality.core.errors import FinalityError
 from finality.core.interfaces import Clock
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.notes import Notes
 from finality.features.rollouts.advance_or_roll_back import judge
 from finality.features.rollouts.commands import Build, abort, advance
@@ -53,7 +53,10 @@ class RolloutController:
     """Drives rollouts at the active site. One thread calls `step`; evaluations run in `pool`, and delay no alert."""
 
     def __init__(self, site: RolloutSite, notes: Notes, clock: Clock, pool: Executor) -> None:
-        self._site, self._notes, self._clock, self._pool = site, notes, clock, pool
+        self._site = site
+        self._notes = notes
+        self._clock = clock
+        self._pool = pool
         self._looking: Future[dict[str, Measurement]] | None = None
         self._standing = Standing({}, {}, ())
         self._stuck: frozenset[str] = frozenset()
@@ -76,20 +79,25 @@ class RolloutController:
             self._keep(looking)
         idle = 0 if self._standing.running or self._is_outdated else _IDLE_NS
         if self._looking is None and is_current and now >= self._next_at + idle:
-            self._began, self._is_outdated = now, False
+            self._began = now
+            self._is_outdated = False
             holds = {ident: row.hold for ident, row in MEASUREMENTS.all(self._notes, self._clock.wall_ns()).items()}
             self._looking = self._pool.submit(partial(self._look, holds))
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return metrics for each rollout's current step, for stuck rollouts, and for the rollbacks of the
         last hour.
         """
-        standing, recent, found = self._standing, self._clock.wall_ns() // 10**6 - _ROLLED_BACK_MS, []
+        standing = self._standing
+        recent = self._clock.wall_ns() // 10**6 - _ROLLED_BACK_MS
+        found = []
         for place, (rollout, _) in standing.running.items():
-            found.append(Figure("finality_rollout_percent", rollout.percent, place))
-            found.append(Figure("finality_rollout_stuck", int(rollout.id in self._stuck), place))
+            found.append(MetricSample("finality_rollout_percent", rollout.percent, place))
+            found.append(MetricSample("finality_rollout_stuck", int(rollout.id in self._stuck), place))
         ended = [row for row in standing.ended if row.state == "rolled-back" and (row.ended_ms or 0) > recent]
-        return found + [Figure("finality_rollout_rolled_back", 1, one) for one in {(r.tenant, r.name) for r in ended}]
+        return found + [
+            MetricSample("finality_rollout_rolled_back", 1, one) for one in {(r.tenant, r.name) for r in ended}
+        ]
 
     def _keep(self, looking: Future[dict[str, Measurement]]) -> None:
         try:
@@ -108,9 +116,12 @@ class RolloutController:
         `holds` has the earlier reasons to wait for a person. They are kept, because the runs behind them may no longer
         be among the newest ones.
         """
-        standing, measured, stuck = self._site.read(), dict[str, Measurement](), set()
+        standing = self._site.read()
+        measured = dict[str, Measurement]()
+        stuck = set()
         for running in standing.running.values():
-            rollout, now = running.rollout, self._clock.wall_ns()
+            rollout = running.rollout
+            now = self._clock.wall_ns()
             try:
                 until = min(now, self._site.known_until(running.contract, now)) - _LAG_NS
                 found = measure(self._site.jobs, standing.contracts, running, until)
@@ -132,7 +143,8 @@ class RolloutController:
 
     def _act(self, running: Running, found: Measurement, now_ms: int) -> None:
         rollout = running.rollout
-        place, verdict = (rollout.tenant, rollout.name), judge(rollout.plan, found, now_ms)
+        place = (rollout.tenant, rollout.name)
+        verdict = judge(rollout.plan, found, now_ms)
         title = f"the rollout of {rollout.tenant}/{rollout.name}"
         with acting_as(_ACTOR):
             if verdict.action == "roll back":

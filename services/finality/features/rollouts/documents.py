@@ -7,7 +7,7 @@ from typing import Literal
 import msgspec
 
 __all__ = [
-    "MOST_RUNS",
+    "MAX_RUNS",
     "BundleConsumer",
     "Measurement",
     "NewMiss",
@@ -17,7 +17,7 @@ __all__ = [
     "RolloutStatus",
 ]
 
-MOST_RUNS = 5_000  # A measurement uses at most this many runs, the newest ones.
+MAX_RUNS = 5_000  # A measurement uses at most this many runs, the newest ones.
 RolloutState = Literal["running", "promoted", "rolled-back", "aborted", "superseded"]
 
 

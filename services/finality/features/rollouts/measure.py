@@ -15,16 +15,16 @@ from finality.features.contracts.dry_run import OPEN, Rehearsal
 from finality.features.contracts.dry_run_notes import left_out_of_history
 from finality.features.contracts.replay import replay
 from finality.features.contracts.stored_runs import Effort, Period, StoredRuns, is_placeholder
-from finality.features.rollouts.documents import MOST_RUNS, Measurement, NewMiss
+from finality.features.rollouts.documents import MAX_RUNS, Measurement, NewMiss
 from finality.features.rollouts.rollout_state import Place, Running
 from finality.index.job_query import JobQuery
 from finality.index.miss_definition import miss_of_entry
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
-__all__ = ["MOST_RUNS", "measure"]
+__all__ = ["MAX_RUNS", "measure"]
 
-_MOST_S = 120.0
+_MAX_S = 120.0
 _EXAMPLES = 5
 _MISS = "miss"
 
@@ -35,9 +35,11 @@ def measure(jobs: IndexReader, applied: Mapping[Place, Contract], running: Runni
     All events from before `until` (ns) must be in the index. Raises `UsageError` if the replay exceeds its limits.
     """
     rollout, new = running
-    place, effort = (new.tenant, new.name), Effort(MOST_RUNS, _MOST_S)
+    place = (new.tenant, new.name)
+    effort = Effort(MAX_RUNS, _MAX_S)
     before = {key: one for key, one in applied.items() if key[0] == new.tenant}
-    stable, since = before[place], rollout.plan.started_ms * 10**6
+    stable = before[place]
+    since = rollout.plan.started_ms * 10**6
     stored = StoredRuns(jobs, list((before | {place: new}).values()), Period(since, max(since, until)), effort)
     query = JobQuery(tenant=new.tenant, contract=new.name if _selector(stable) == _selector(new) else "")
     stored.read_changed(query, lambda run: run.contract[0] == new.name or stored.contract_of(run) is new)
@@ -77,7 +79,7 @@ def _selector(contract: Contract) -> tuple[object, ...]:
     return contract.source, contract.instance, contract.kind, contract.labels, patterns
 
 
-def _missed_slots(rehearsal: Rehearsal, name: str, runs: Mapping[str, Run], period: Period) -> dict[str, int]:
+def _missed_slots(rehearsal: Rehearsal, name: str, runs: Mapping[str, StoredRun], period: Period) -> dict[str, int]:
     """The placeholders that the replay created for the slots of the period, each with its time."""
     return {
         job: int(run.get("end") or run["created"])
@@ -110,13 +112,14 @@ def _hold(lost: Sequence[str], excused: Sequence[str]) -> str:
 
 
 def _new_miss(result: Mapping[str, Any]) -> NewMiss:
-    expected, actual = result["expected"], result["actual"]
+    expected = result["expected"]
+    actual = result["actual"]
     unmet: Collection[str] = result["delta"]
     reason = "; ".join(f"{item} {expected[item]}, got {actual.get(item, 'MISSING')}" for item in unmet)
     reason = result["message"] if result["reason"] == "NEVER_BEGAN" else reason
     return NewMiss(result["job"], result["outcome"], reason[:300])
 
 
-def _p95(runs: Iterable[Run]) -> float | None:
+def _p95(runs: Iterable[StoredRun]) -> float | None:
     durations: Sequence[int] = sorted(run.took for run in runs if run.took is not None)
     return round(durations[ceil(0.95 * len(durations)) - 1] / 1e9, 3) if durations else None

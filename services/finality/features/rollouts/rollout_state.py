@@ -74,10 +74,13 @@ class Ledger:
 
     def take(self, given: GivenCommand) -> None:
         """Apply the next command from the control topic to the contracts and rollouts."""
-        command, self._standing = given.command, None
+        command = given.command
+        self._standing = None
         place = contract_named(command) if command.op in ("contract", "rollout") else (command.tenant, command.name)
         if given.is_forced:
-            self._documents, self._compiled, self._running = {}, {}, {}
+            self._documents = {}
+            self._compiled = {}
+            self._running = {}
         elif place is None:
             return
         elif command.op == "rollout":
@@ -85,7 +88,8 @@ class Ledger:
         elif command.op == "rollout-end":
             self._end(place, given, "rolled-back" if command.job.startswith(ROLLED_BACK) else "aborted")
         elif command.op in ("contract", "contract-delete"):
-            running, document = self._running.get(place), bytes(command.document)
+            running = self._running.get(place)
+            document = bytes(command.document)
             self._end(place, given, "promoted" if running and running.contract.document == document else "superseded")
             self._compiled.pop(place, None)
             self._documents.pop(place, None)
@@ -105,9 +109,11 @@ class Ledger:
         return self._compiled.get(place)
 
     def _step(self, place: Place, given: GivenCommand) -> None:
-        command, stable = given.command, self._stable(place)
+        command = given.command
+        stable = self._stable(place)
         try:
-            new, plan = compile_contract(bytes(command.document)), msgspec.json.decode(command.job, type=RolloutPlan)
+            new = compile_contract(bytes(command.document))
+            plan = msgspec.json.decode(command.job, type=RolloutPlan)
         except (ContractError, msgspec.DecodeError):
             return
         if stable is not None and stable.version != new.version:

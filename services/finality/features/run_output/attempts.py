@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from finality.features.run_output.pieces import Piece
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 __all__ = ["Attempt", "attempts_of"]
 
@@ -47,7 +47,7 @@ class Attempt(NamedTuple):
         ]
 
 
-def attempts_of(run: Run) -> list[Attempt]:
+def attempts_of(run: StoredRun) -> list[Attempt]:
     """Return the attempts that a run's entry lists, oldest first, or else its latest one."""
     found = {
         one.number: Attempt(

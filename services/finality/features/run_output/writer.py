@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from finality.core.errors import DependencyError
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.features.run_output.cleanup import Cleanup, FindRun, cost_of
 from finality.features.run_output.masking import pieces_of
 from finality.features.run_output.store import ROOT, OutputStore, tenant_folder
@@ -30,7 +30,7 @@ _RETRY_S = 5.0
 _CLEAN_S = 60.0  # for the tenants that have new or pending output
 _CLEAN_ALL_S = 3_600.0
 _CLOSE_S = 2.0
-_CALM_S = 60.0
+_QUIET_PERIOD_S = 60.0
 
 
 class Reported(NamedTuple):
@@ -88,13 +88,16 @@ class OutputWriter:
             self._changed.notify()
         return True
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the metrics."""
         removed = self._cleanup.removed
         return [
-            *(Figure("finality_run_outputs_total", count, (result,)) for result, count in self._results.items()),
-            *(Figure("finality_run_outputs_removed_total", count, (reason,)) for reason, count in removed.items()),
-            Figure("finality_run_output_errors_total", self._errors),
+            *(MetricSample("finality_run_outputs_total", count, (result,)) for result, count in self._results.items()),
+            *(
+                MetricSample("finality_run_outputs_removed_total", count, (reason,))
+                for reason, count in removed.items()
+            ),
+            MetricSample("finality_run_output_errors_total", self._errors),
         ]
 
     def close(self) -> None:
@@ -112,7 +115,9 @@ class OutputWriter:
             except Exception as error:
                 self._errors += 1
                 text = str(error) if isinstance(error, DependencyError) else type(error).__name__
-                SERVICE_LOG.begins("run_output_failed", f"the store of run output failed: {text}", calm_s=_CALM_S)
+                SERVICE_LOG.begins(
+                    "run_output_failed", f"the store of run output failed: {text}", quiet_period_s=_QUIET_PERIOD_S
+                )
                 with self._changed:
                     if self._changed.wait_for(lambda: self._is_closed, _RETRY_S):
                         return

@@ -15,7 +15,7 @@ from finality.features.forecast.dependencies import contracts_by_series
 from finality.features.run_timeline.documents import LinkedRun, RunDependencies
 from finality.features.series.overview import Overview
 from finality.index.indexed_runs import IndexedRuns
-from finality.index.runs import LATEST, Run
+from finality.index.runs import LATEST, StoredRun
 from finality.index.series_members import is_placeholder_key
 
 __all__ = ["dependencies_of_run"]
@@ -26,7 +26,7 @@ _UNDECIDED = Finding("", "", "UNKNOWN")
 _IS_MET = {"MET": True, "UNMET": False}
 
 
-def dependencies_of_run(run: Run, overview: Overview, now: int) -> RunDependencies:
+def dependencies_of_run(run: StoredRun, overview: Overview, now: int) -> RunDependencies:
     """Return what a run waited for and what needs it, under the contracts that are applied now. `now` is in ns."""
     links = _Links(run.origin[0], overview, now)
     return RunDependencies(waited_for=list(links.upstream(run)), needed_by=links.downstream(run))
@@ -42,7 +42,7 @@ class _Links:
         has_terms = any(contract.terms for contract in own)
         self._contracts = contracts_by_series(own, overview.jobs.series_states(tenant)) if has_terms else {}
 
-    def upstream(self, run: Run) -> Iterator[LinkedRun]:
+    def upstream(self, run: StoredRun) -> Iterator[LinkedRun]:
         contract = self._contracts.get(run.group)
         if contract is None or contract.terms is None:
             return
@@ -54,11 +54,11 @@ class _Links:
         for item, term in contract.terms.shared.items():  # The runs of another tenant stay hidden.
             yield _link(f"{term.series}@{term.tenant}", None, certified.get(item, _UNDECIDED))
 
-    def downstream(self, run: Run) -> list[LinkedRun]:
+    def downstream(self, run: StoredRun) -> list[LinkedRun]:
         """List what needs a run, and follow each link on that it does not satisfy, nearest first."""
         found: list[LinkedRun] = []
         visited = {run.group}
-        waiting: list[tuple[str, Run | None]] = [(run.group, run)]
+        waiting: list[tuple[str, StoredRun | None]] = [(run.group, run)]
         for series, earlier in waiting:
             for name, contract, item, term in self._dependants(series):
                 if name in visited or len(found) >= _MAX_LINKS:
@@ -80,8 +80,8 @@ class _Links:
                     yield name, contract, item, term
 
     def _needing(
-        self, earlier: Run | None, series: str, contract: Contract, item: str, term: After
-    ) -> list[tuple[Run | None, Finding]]:
+        self, earlier: StoredRun | None, series: str, contract: Contract, item: str, term: After
+    ) -> list[tuple[StoredRun | None, Finding]]:
         """Return the runs of a series that were judged by `earlier`, or no run if its next run would be."""
         if earlier is None:
             return [(None, _UNDECIDED)]
@@ -92,11 +92,11 @@ class _Links:
         findings = [(run, self._finding(run, contract, item, term)) for run in nearby]
         if found := [(run, finding) for run, finding in findings if finding.job == earlier.job]:
             return list(found)
-        upcoming = Run(job=f"{earlier.job}~next", start=str(max(self._now, earlier.began)), time=str(self._now))
+        upcoming = StoredRun(job=f"{earlier.job}~next", start=str(max(self._now, earlier.began)), time=str(self._now))
         is_next = self._finding(upcoming, contract, item, term).job == earlier.job
         return [(None, _UNDECIDED)] if is_next else []
 
-    def _finding(self, run: Run, contract: Contract, item: str, term: After) -> Finding:
+    def _finding(self, run: StoredRun, contract: Contract, item: str, term: After) -> Finding:
         """Return the certified finding, or else the present one. A queued run is judged as if it started now."""
         if run.evidence is not None and item in run.evidence.items:
             return run.evidence.items[item]
@@ -111,7 +111,7 @@ class _Links:
         return Finding("", finding.job, "UNKNOWN") if is_queued and finding.verdict != "MET" else finding
 
 
-def _link(series: str, run: Run | None, finding: Finding, through: str = "") -> LinkedRun:
+def _link(series: str, run: StoredRun | None, finding: Finding, through: str = "") -> LinkedRun:
     return LinkedRun(
         series=series,
         key=run.job if run else "",

@@ -17,7 +17,7 @@ from finality.features.series.overview import Overview
 from finality.features.series.repeating_pauses import windows_between
 from finality.index.period_runs import MAX_SINGLE, PeriodRun, period_runs
 from finality.index.read_index import SeriesRuns
-from finality.index.runs import LATEST, Run
+from finality.index.runs import LATEST, StoredRun
 from finality.index.series_members import is_placeholder_key
 from finality.index.timeline.adapter.host_slots import HOST
 from finality.index.timeline.adapter.time_limits import missed_limit
@@ -85,7 +85,7 @@ class TimelineRows:
             host=_host_of(run) if is_described else "",
         )
 
-    def _deadline(self, tenant: str, run: Run) -> int | None:
+    def _deadline(self, tenant: str, run: StoredRun) -> int | None:
         name, version = run.contract
         contract = self._overview.contracts.get((tenant, name))
         if contract is None or contract.version != version:
@@ -125,7 +125,7 @@ def _versions(changes: Sequence[ContractChange], current: Contract | None) -> It
             yield (change.at, end), contract
 
 
-def _end_of(found: PeriodRun, run: Run) -> int | None:
+def _end_of(found: PeriodRun, run: StoredRun) -> int | None:
     """Return when a run stopped or timed out, or None while it is open."""
     if found.took is not None:
         return found.began + found.took
@@ -136,7 +136,7 @@ def _end_of(found: PeriodRun, run: Run) -> int | None:
     return max(found.began, run.reported_end_ns or run.ended or run.time_ns)
 
 
-def _host_of(run: Run) -> str:
+def _host_of(run: StoredRun) -> str:
     """Return a run's host. A missed slot has one only if that host was expected, and not as a copied label."""
     labels = dict(run.member.labels) if is_placeholder_key(run.job) else run.labels
     return labels.get(HOST, "")

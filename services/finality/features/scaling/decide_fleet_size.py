@@ -62,13 +62,13 @@ class Limits(NamedTuple):
 class Seen(NamedTuple):
     """One observation of a fleet.
 
-    `there` is the number of workers, or None to assume the requested number. `late_s` is the observation's age.
+    `observed` is the number of workers, or None to assume the requested number. `late_s` is the observation's age.
     """
 
     busy: int
     waiting: int
     achieved: Achieved
-    there: int | None = None
+    observed: int | None = None
     late_s: float = 0.0
 
 
@@ -124,8 +124,8 @@ class Governor:
     def _load(self, now: float, seen: Seen | None) -> Load | None:
         if seen is None:
             return None
-        there = self.size if seen.there is None else seen.there
-        places = there * self.limits.places
+        observed = self.size if seen.observed is None else seen.observed
+        places = observed * self.limits.places
         is_coming = self.size * self.limits.places > places or now - self._changed < self.limits.comes_s
         return Load(min(seen.busy, places) if places else seen.busy, seen.waiting, places, is_coming)
 
@@ -159,8 +159,8 @@ class Governor:
         self._needs.append((now, needed))
         while self._needs[0][0] < now - self.limits.cooldown_s:
             self._needs.popleft()
-        there = self._controller.expected if seen.there is None else seen.there
-        asked = self._controller.step(min(needed, self.limits.most), there, max(spent, 0.01))
+        observed = self._controller.expected if seen.observed is None else seen.observed
+        asked = self._controller.step(min(needed, self.limits.most), observed, max(spent, 0.01))
         wanted = ceil(asked - 0.5)
         if needed > self.size:
             wanted = max(wanted, needed)
@@ -214,7 +214,7 @@ class Governor:
             rules=tuple(rules),
             busy=seen.busy if seen is not None else None,
             waiting=seen.waiting if seen is not None else None,
-            there=seen.there if seen is not None else None,
+            there=seen.observed if seen is not None else None,
             needed=needed,
             percent=self.percent,
             room=round(self.room, 2),

@@ -28,7 +28,7 @@ class FleetMemory:
         state = FLEETS.get(self._notes.notes, self._name(fleet), self._clock.wall_ns())
         return state.size if state is not None else None
 
-    def stands(self, fleet: str, state: FleetState) -> None:
+    def save_state(self, fleet: str, state: FleetState) -> None:
         """Store a fleet's current state, as observed at `state.at`. Frequent changes of mode alone are throttled."""
         last = self._stands.get(fleet)
         if last is not None:

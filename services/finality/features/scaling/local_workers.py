@@ -25,7 +25,7 @@ __all__ = ["Processes", "state_of", "stop_workers", "workers_in"]
 
 _YOUNG_S = 10.0  # A worker that exits sooner than this has failed.
 _LONGEST_S = 60.0
-_CALM_S = 60.0
+_QUIET_PERIOD_S = 60.0
 
 
 def state_of(context: Context, fleet: str) -> Path:
@@ -113,7 +113,7 @@ class Processes:
                 "workers_found", f"{name}: {counted(len(self._running), 'worker')} still running", fleet=name
             )
 
-    def there(self) -> int:
+    def observed(self) -> int:
         """See `Workers`."""
         self._look()
         return len(self._running)
@@ -184,7 +184,7 @@ class Processes:
         self._failures += 1
         pause = min(2.0 ** min(self._failures - 1, 10), _LONGEST_S)
         self._not_before = time.monotonic() + pause
-        SERVICE_LOG.begins("worker_fails", f"{self._name}: {why}; retrying in {pause:g} s", self._name, _CALM_S)
+        SERVICE_LOG.begins("worker_fails", f"{self._name}: {why}; retrying in {pause:g} s", self._name, _QUIET_PERIOD_S)
 
 
 def stop_workers(folder: Path, grace_s: float) -> int:

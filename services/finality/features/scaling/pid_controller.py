@@ -50,32 +50,32 @@ class Controller:
         self._bounds = (least, most)
         self._gains = gains
         self._integral = 0.0
-        self._come = 0.0  # the model's size, without the delay
-        self._seen = 0.0  # the model's size, with the delay
-        self._delayed = 0.0  # the state of the Padé approximation
+        self._undelayed_size = 0.0  # the model's size, without the delay
+        self._delayed_size = 0.0  # the model's size, with the delay
+        self._pade_state = 0.0  # the state of the Padé approximation
         self._error = 0.0
         self._slope = 0.0
         self.asked = 0.0
 
     def begin(self, size: float) -> None:
         """Reset the controller to a steady state at this size."""
-        self.asked = self._come = self._seen = self._delayed = self._integral = size
+        self.asked = self._undelayed_size = self._delayed_size = self._pade_state = self._integral = size
         self._error = self._slope = 0.0
 
     @property
     def expected(self) -> float:
         """The number of workers that the model expects to be observed now."""
-        return self._seen
+        return self._delayed_size
 
-    def step(self, wanted: float, there: float, seconds: float) -> float:
+    def step(self, wanted: float, observed: float, seconds: float) -> float:
         """Return the number of workers to request.
 
-        `wanted` is the number needed, `there` the number observed, and `seconds` the time since the last step.
+        `wanted` is the number needed, `observed` the number observed, and `seconds` the time since the last step.
         """
-        self._foresee(seconds)
+        self._advance_model(seconds)
         gains = self._gains
         share = lowered(self.delay_s)
-        error = wanted - (there + self._come - self._seen)
+        error = wanted - (observed + self._undelayed_size - self._delayed_size)
         slope = (error - self._error) / seconds * self._lag_s
         if self.delay_s >= _FILTERED_S:
             smooth = seconds / (seconds + self.delay_s)
@@ -90,14 +90,14 @@ class Controller:
         self.asked = min(max(asked, least), most)
         return self.asked
 
-    def _foresee(self, seconds: float) -> None:
+    def _advance_model(self, seconds: float) -> None:
         """Advance the model of the lag and the delay by `seconds`."""
         steps = max(1, round(seconds * _STEPS_A_LAG / min(self._lag_s, self.delay_s or self._lag_s)))
         part = seconds / steps
         for _ in range(min(steps, 1_000)):
-            self._come += (self.asked - self._come) * min(1.0, part / self._lag_s)
+            self._undelayed_size += (self.asked - self._undelayed_size) * min(1.0, part / self._lag_s)
             if self.delay_s:
-                self._delayed += (self._come - self._delayed) * min(1.0, part / (self.delay_s / 2))
-                self._seen = 2 * self._delayed - self._come
+                self._pade_state += (self._undelayed_size - self._pade_state) * min(1.0, part / (self.delay_s / 2))
+                self._delayed_size = 2 * self._pade_state - self._undelayed_size
             else:
-                self._delayed = self._seen = self._come
+                self._pade_state = self._delayed_size = self._undelayed_size

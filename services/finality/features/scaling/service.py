@@ -19,7 +19,7 @@ import msgspec
 from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import FinalityError
 from finality.core.interfaces import Clock
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.names import Names
 from finality.core.plurals import counted
 from finality.core.results.success_rate import Achieved
@@ -47,7 +47,7 @@ _NEAR = 1_000  # With a lag of more log records than this, the state of the jobs
 _SOON_S = 30.0  # the time allowed for catching up
 _STATUS_S = 15.0
 _LAG_S = 5.0
-_CALM_S = 60.0
+_QUIET_PERIOD_S = 60.0
 _BUSY = ("RUNNING", "CANCELLING")
 _WAITING = ("PENDING", "RETRYING")
 
@@ -55,7 +55,7 @@ _WAITING = ("PENDING", "RETRYING")
 class Workers(Protocol):
     """The backend that brings a fleet to its size."""
 
-    def there(self) -> int | None:
+    def observed(self) -> int | None:
         """Return the current number of workers, or None if the backend does not count them."""
 
     def keep(self, size: int) -> None:
@@ -82,7 +82,7 @@ class Asked:
     def __init__(self) -> None:
         self.size = 0
 
-    def there(self) -> int | None:
+    def observed(self) -> int | None:
         """See `Workers`."""
         return None
 
@@ -153,7 +153,7 @@ class ScalingService:
         self._fleets: dict[str, _Fleet] = {}
         for name, (options, workers) in fleets.items():
             size = memory.size(name)
-            counted = workers.there()
+            counted = workers.observed()
             known = size if size is not None else counted if counted is not None else options.least
             self._fleets[name] = _Fleet(options, workers, Governor(limits_of(options), known))
         self._pools = Pools(context.placement, context.fleets, {n: row.governor for n, row in self._fleets.items()})
@@ -187,14 +187,14 @@ class ScalingService:
                 self._decide(trouble)
         return count
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the scaler's metrics."""
-        found = [Figure("finality_streams", 0), *self._index.figures()]
+        found = [MetricSample("finality_streams", 0), *self._index.metrics()]
         for name, fleet in self._fleets.items():
-            found.append(Figure("finality_fleet_workers", self._pools.sizes[name], (name,)))
-            found.append(Figure("finality_fleet_blind", float(fleet.governor.is_blind), (name,)))
+            found.append(MetricSample("finality_fleet_workers", self._pools.sizes[name], (name,)))
+            found.append(MetricSample("finality_fleet_blind", float(fleet.governor.is_blind), (name,)))
             if fleet.governor.percent is not None:
-                found.append(Figure("finality_fleet_met_ratio", fleet.governor.percent / 100, (name,)))
+                found.append(MetricSample("finality_fleet_met_ratio", fleet.governor.percent / 100, (name,)))
         return found
 
     def close(self) -> None:
@@ -246,9 +246,9 @@ class ScalingService:
                 fleet.workers.keep(size)
             at = self._clock.wall_ns() // 10**6
             state = FleetState(size, fleet.governor.mode.value, at, fleet.options.advise)
-            self._memory.stands(name, state)
+            self._memory.save_state(name, state)
         if trouble:
-            SERVICE_LOG.begins("sizes_stay", f"fleet sizes are frozen: {trouble}", calm_s=_CALM_S)
+            SERVICE_LOG.begins("sizes_stay", f"fleet sizes are frozen: {trouble}", quiet_period_s=_QUIET_PERIOD_S)
 
     def _seen(self, name: str) -> Seen | None:
         fleet = self._fleets[name]
@@ -256,10 +256,10 @@ class ScalingService:
             seen = seen_by(fleet.options, self._index.jobs, self._second, self._unread[fleet.options.service])
         except FinalityError:  # The index is busy.
             return None
-        there = fleet.workers.there()
-        if there is None and self._pools.sizes[name] < fleet.governor.size:
-            there = self._pools.sizes[name]
-        return seen._replace(there=there, late_s=self._delay.s if self._is_ticking else 0.0)
+        observed = fleet.workers.observed()
+        if observed is None and self._pools.sizes[name] < fleet.governor.size:
+            observed = self._pools.sizes[name]
+        return seen._replace(observed=observed, late_s=self._delay.s if self._is_ticking else 0.0)
 
     @property
     def _is_ticking(self) -> bool:

@@ -31,7 +31,7 @@ from finality.features.schedules.outage_history import record_outages
 from finality.features.schedules.outage_slots import NotJudged
 from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
 from finality.features.schedules.started_runs import Begun
-from finality.features.schedules.timetable import Run
+from finality.features.schedules.timetable import StartedRun
 from finality.features.schedules.validation_and_slots import fault_of
 from finality.index.read_index import IndexReader
 from finality.runtime.failed_items import SetAside
@@ -341,7 +341,7 @@ class ScheduleChecker:
             (tenant, name, run), is_former = self._unmatched[0]
             ident = timetable_id(tenant, name)
             if ident in self._schedules and (not is_former or ident in self._closing):
-                rivals: list[Run] = []
+                rivals: list[StartedRun] = []
                 with self._failed.guard(ident, resolves=False):
                     run, rivals = self._schedules[ident].look_up(run)
                 self._matched.add(ident)

@@ -33,11 +33,11 @@ from finality.features.schedules.outage_slots import (
     gap_over,
     interval_filled_late,
 )
-from finality.features.schedules.per_series import MOST_OWNERS, PerSeries, owners_of
+from finality.features.schedules.per_series import MAX_OWNERS, PerSeries, owners_of
 from finality.features.schedules.schedule_version_periods import Period, Periods
 from finality.features.schedules.slot_assignment import SKEW
 from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
-from finality.features.schedules.timetable import Owner, Placed, Run, Timetable, evidence_for
+from finality.features.schedules.timetable import Owner, Placed, StartedRun, Timetable, evidence_for
 from finality.features.schedules.unjudged_slots import record_unjudged
 from finality.features.schedules.unscheduled_triggers import ScheduledSeries
 from finality.index.read_index import IndexReader
@@ -87,8 +87,10 @@ class ContractSchedule:
         self._starts = ObservedStarts(note.observed_starts if note else {})
         self._noted_upto = 0
         self._started = now
-        self._unscheduled: tuple[Run, ...] = ()  # the latest runs that can fill no slot
-        self._taken: dict[Timetable, tuple[Period, dict[str, Run]]] = {}  # the runs that `send_evidence` has yet to see
+        self._unscheduled: tuple[StartedRun, ...] = ()  # the latest runs that can fill no slot
+        self._taken: dict[
+            Timetable, tuple[Period, dict[str, StartedRun]]
+        ] = {}  # the runs that `send_evidence` has yet to see
         self._scheduled = ScheduledSeries(self._has_scheduled_run)
 
     @property
@@ -118,7 +120,7 @@ class ContractSchedule:
             if not is_selected(timetable.contract, note.owner, self._selectors):
                 timetable.retire(note.owner)
 
-    def look_up(self, run: Run) -> tuple[Run, list[Run]]:
+    def look_up(self, run: StartedRun) -> tuple[StartedRun, list[StartedRun]]:
         """Return a run with its stored start, and the stored runs that may have filled its decided slots.
 
         Raises `Retry` for a busy index.
@@ -130,7 +132,7 @@ class ContractSchedule:
         period = timetable.unknown_period(run)
         return run, list(runs_between(jobs, timetable.contract, run, period)) if period else []
 
-    def take(self, run: Run, rivals: Iterable[Run] = ()) -> bool:
+    def take(self, run: StartedRun, rivals: Iterable[StartedRun] = ()) -> bool:
         """Match a run to a slot, and return True if it fills one. Both arguments come from `look_up`.
 
         A run that fills no slot of the schedule in force may be an early run for the first slot of a later schedule.
@@ -154,7 +156,7 @@ class ContractSchedule:
             runs[run.job] = run
         return filled is not None and not run.is_repeat
 
-    def take_former(self, run: Run) -> None:
+    def take_former(self, run: StartedRun) -> None:
         """Match a run that only a replaced contract version selects to that version's remaining slots."""
         run = self._starts.track(run)
         own = self.periods.of_run(run)
@@ -201,7 +203,7 @@ class ContractSchedule:
             self.is_changed |= timetable.is_changed
             timetable.is_changed = False
             if isinstance(timetable, PerSeries) and timetable.is_full:
-                text = f"it has reached the limit of {MOST_OWNERS:,} series and label values; divide the contract"
+                text = f"it has reached the limit of {MAX_OWNERS:,} series and label values; divide the contract"
                 report_item(f"a further series of contract {timetable_id(*self.place)}", UsageError(text))
             times += [timetable.wake_time(), timetable.closes_at(timetable.upto) + _HOUR]
             if period.until != NEVER:
@@ -238,7 +240,7 @@ class ContractSchedule:
     def _selectors(self) -> SelectorIndex:
         return self._shared.versions.current[self.place[0]]
 
-    def _stored_runs(self, timetable: Timetable) -> Iterable[Run]:
+    def _stored_runs(self, timetable: Timetable) -> Iterable[StartedRun]:
         contract = self.periods.latest.contract or timetable.contract
         return () if self._shared.jobs is None else known_runs(self._shared.jobs, contract, self._selectors)
 
@@ -246,7 +248,7 @@ class ContractSchedule:
         contract = self.periods.latest.contract or self.contract
         return self._shared.jobs is not None and has_scheduled_run(self._shared.jobs, contract, self._selectors, series)
 
-    def _fill(self, run: Run, periods: list[Period], rivals: list[Run]) -> Period | None:
+    def _fill(self, run: StartedRun, periods: list[Period], rivals: list[StartedRun]) -> Period | None:
         """Match a run to a slot in the first of `periods` that has one for it, and return that period.
 
         The run also restarts the rolling interval of every period that has one.
@@ -261,7 +263,7 @@ class ContractSchedule:
                 filled = period
         return filled
 
-    def _fills(self, period: Period, run: Run, rivals: list[Run]) -> bool:
+    def _fills(self, period: Period, run: StartedRun, rivals: list[StartedRun]) -> bool:
         if isinstance(period.timetable, PerSeries):
             period.timetable.enrol(run)
         timetable = period.timetable_of(run)
@@ -273,7 +275,7 @@ class ContractSchedule:
             timetable.emptied -= {*self._record.missed_by(run), *self._record.unjudged_for(run)}
         return period.has_slot(timetable.filled_by(run) or 0)
 
-    def _restart_interval(self, period: Period, run: Run, rivals: list[Run]) -> None:
+    def _restart_interval(self, period: Period, run: StartedRun, rivals: list[StartedRun]) -> None:
         """Restart a rolling interval. A late report can also end one that was recorded as missed or not judged."""
         if isinstance(period.timetable, PerSeries):
             period.timetable.enrol(run)
@@ -286,7 +288,7 @@ class ContractSchedule:
         if not run.lacks_success and (unjudged := interval_filled_late(timetable, waiting, run)):
             self._remove_unjudged(waiting[unjudged])
 
-    def _timetable_of(self, period: Period, run: Run) -> Timetable:
+    def _timetable_of(self, period: Period, run: StartedRun) -> Timetable:
         """Return a run's timetable, which knows the empty slots that the checkpoint lists."""
         timetable = period.timetable_of(run)
         if timetable.schedule.is_rolling and run.at <= timetable.closes_at(timetable.upto):
@@ -294,7 +296,7 @@ class ContractSchedule:
             timetable.recall_slots(slot for slot in slots if self.periods.of_slot(slot) is period)
         return timetable
 
-    def _unjudged_in(self, period: Period, run: Run) -> dict[int, GapSlot]:
+    def _unjudged_in(self, period: Period, run: StartedRun) -> dict[int, GapSlot]:
         rows = self._record.unjudged_for(run)
         return {slot: row for slot, row in rows.items() if self.periods.of_slot(slot) is period}
 
@@ -367,7 +369,11 @@ class ContractSchedule:
         series = event.get("series") or event["name"]
         if series and not timetable.expect.success_every and self._scheduled.has_scheduled(series):
             event["metrics"] = event.get("metrics", {}) | {NEEDS_SCHEDULER: "1"}
-        own = timetable.of(Run("", slot, series=owner.series, name=owner.name, labels=owner.labels)) if owner else None
+        own = (
+            timetable.of(StartedRun("", slot, series=owner.series, name=owner.name, labels=owner.labels))
+            if owner
+            else None
+        )
         if since := (own or timetable).added_since(slot):
             event = out_of_step(event, since)
         if self._shared.series is not None:

@@ -20,18 +20,18 @@ from finality.core.plurals import counted
 from finality.features.schedules.example_job import example_job
 from finality.features.schedules.expected_runs import moment
 from finality.features.schedules.missed_run_events import NO_START_ADVICE, missed_run, needs_start
-from finality.features.schedules.per_series import MOST_OWNERS, PerSeries, timetable_for
+from finality.features.schedules.per_series import MAX_OWNERS, PerSeries, timetable_for
 from finality.features.schedules.started_runs import BegunRuns, selectors_of
-from finality.features.schedules.timetable import Owner, Placed, Run, Timetable, evidence_for
+from finality.features.schedules.timetable import Owner, Placed, StartedRun, Timetable, evidence_for
 from finality.features.schedules.unscheduled_triggers import ScheduledSeries
 from finality.features.schedules.validation_and_slots import fault_of, schedule_warnings
 
-__all__ = ["MOST_MISSED", "RecordedSchedules"]
+__all__ = ["MAX_MISSED", "RecordedSchedules"]
 
-MOST_MISSED = 1_000  # runs of one contract
+MAX_MISSED = 1_000  # runs of one contract
 _NEVER = 2**62  # No recorded time counts as too far in the future.
 _QUARTER = 900 * 10**9  # Time zones differ by multiples of this.
-_MOST_QUARTERS = 14 * 4
+_MAX_QUARTERS = 14 * 4
 _LEAST_MISSED = 3
 _SHARE = 0.8
 _HISTORY_LIMIT = (
@@ -56,7 +56,9 @@ class RecordedSchedules:
             if one.expect is not None and not fault_of(one.expect)[0] and example_job(one) is not None
         }
         self._runs = BegunRuns()
-        self._started: dict[tuple[str, str], dict[tuple[str, bool], Run]] = {place: {} for place in self._timetables}
+        self._started: dict[tuple[str, str], dict[tuple[str, bool], StartedRun]] = {
+            place: {} for place in self._timetables
+        }
         self._last = 0
         self._pruned = _PrunedHistory()
         self.notes: list[str] = []
@@ -91,9 +93,9 @@ class RecordedSchedules:
                 )
                 continue
             timetable.start_at(min(one.slot if one.slot and not one.is_overdue else one.run.at for one in counted_runs))
-            slots = list(islice(self._missed_slots(place), MOST_MISSED + 1))
-            if len(slots) > MOST_MISSED:
-                self.notes.append(f"{place[1]}: only the first {MOST_MISSED:,} missed runs are counted")
+            slots = list(islice(self._missed_slots(place), MAX_MISSED + 1))
+            if len(slots) > MAX_MISSED:
+                self.notes.append(f"{place[1]}: only the first {MAX_MISSED:,} missed runs are counted")
             if slots and needs_start(timetable):
                 self.notes.append(f"{place[1]}: its runs have no start time; {NO_START_ADVICE}")
             without_slot = [one.run.at for one in counted_runs if not one.slot and not one.run.is_ending]
@@ -101,8 +103,8 @@ class RecordedSchedules:
             if hint := _zone_hint([slot for slot, _ in slots], strays, timetable.schedule.zone.key):
                 self.notes.append(f"{place[1]}: {hint}")
             if isinstance(timetable, PerSeries) and timetable.is_full:
-                self.notes.append(f"{place[1]}: at most {MOST_OWNERS:,} series and label values are checked")
-            for slot, owner in slots[:MOST_MISSED]:
+                self.notes.append(f"{place[1]}: at most {MAX_OWNERS:,} series and label values are checked")
+            for slot, owner in slots[:MAX_MISSED]:
                 yield missed_run(timetable, slot, self._selectors[place[0]], owner)
 
     def _missed_slots(self, place: tuple[str, str]) -> Iterator[tuple[int, Owner | None]]:
@@ -128,7 +130,7 @@ class RecordedSchedules:
             yield from timetable.misses(self._last)
 
 
-def _placed(timetable: Timetable, runs: list[Run]) -> list[Placed]:
+def _placed(timetable: Timetable, runs: list[StartedRun]) -> list[Placed]:
     """Match all runs of a contract to their slots."""
     scheduled = ScheduledSeries()
     for run in runs:
@@ -149,7 +151,7 @@ def _zone_hint(missed: Sequence[int], starts: Sequence[int], zone: str) -> str:
     for slot in missed:
         at = bisect_left(ordered, slot)
         near = {(start - slot + _QUARTER // 3) // _QUARTER for start in ordered[max(0, at - 1) : at + 1]}
-        counts.update(one for one in near if 2 <= abs(one) <= _MOST_QUARTERS)
+        counts.update(one for one in near if 2 <= abs(one) <= _MAX_QUARTERS)
     # A clock change within the recording moves some of the runs by an hour.
     totals = {one: count + max(counts[one - 4], counts[one + 4]) for one, count in counts.items()}
     best = max(counts, key=lambda one: (totals[one], counts[one], -abs(one)), default=0)

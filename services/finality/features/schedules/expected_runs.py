@@ -172,7 +172,8 @@ class _Upcoming:
     """The next slots of a schedule. They are computed again only when the first one has passed."""
 
     def __init__(self, expect: Expect, count: int) -> None:
-        self._expect, self._count = expect, count
+        self._expect = expect
+        self._count = count
         self._known: tuple[int, list[int]] = (NEVER, [])
 
     def after(self, now: int) -> list[int]:

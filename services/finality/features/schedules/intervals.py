@@ -15,7 +15,7 @@ from itertools import pairwise
 from finality.calendar.compiled import schedule_of
 from finality.calendar.days_off import NEVER
 from finality.core.contracts.contract import Contract
-from finality.features.schedules.timetable import AT_ONCE, Placed, Run, Timetable
+from finality.features.schedules.timetable import AT_ONCE, Placed, StartedRun, Timetable
 
 __all__ = ["Intervals", "timetable_of"]
 
@@ -28,14 +28,14 @@ class Intervals(Timetable):
     """A timetable with a rolling interval. Runs fill no slots; each run and each miss restarts the interval.
 
     An interval that has ended by `upto` is not a miss. The next one starts at `upto`, because a shorter interval must
-    not apply to the past. With `keeps_rhythm`, it starts where the last one ended.
+    not apply to the past. With `keeps_phase`, it starts where the last one ended.
 
     A missed slot cannot be withdrawn, but the job index stops counting it once a run is known in its window. After a
     late report, the timetable therefore only adds the slots that are lacking between two runs. An added slot is out of
     step with the others, so its window begins at the earlier run, and any further run in that time takes it back.
     """
 
-    def __init__(self, contract: Contract, upto: int, since: int = 0, keeps_rhythm: bool = False) -> None:
+    def __init__(self, contract: Contract, upto: int, since: int = 0, keeps_phase: bool = False) -> None:
         super().__init__(contract, upto)
         self._runs_ahead: list[int] = []  # a heap of the times of runs that `decide` has not reached
         self._run_times: list[int] = []  # sorted
@@ -43,10 +43,10 @@ class Intervals(Timetable):
         self._added: set[int] = set()
         self._counts_from = 0  # the start of the next slot's window, if a late report has moved that slot out of step
         self._restart(since or upto)
-        if self._end <= upto and not keeps_rhythm:
+        if self._end <= upto and not keeps_phase:
             self._restart(upto)
 
-    def began(self, run: Run) -> None:
+    def began(self, run: StartedRun) -> None:
         """Record the start of a run, or its success under `successEvery`, so that it restarts the interval."""
         if run.is_unscheduled and not self.expect.success_every:
             return
@@ -59,7 +59,7 @@ class Intervals(Timetable):
             if run.reported > self.resumed_at + self.grace:  # The last validator has dealt with earlier reports.
                 self._recount(run.at)
 
-    def recall(self, runs: Iterable[Run]) -> None:
+    def recall(self, runs: Iterable[StartedRun]) -> None:
         """Add the stored runs that are not in memory, so that no slot is added where they have run."""
         for run in runs:
             at = run.succeeded if self.expect.success_every else 0 if run.is_unscheduled else run.at
@@ -71,7 +71,7 @@ class Intervals(Timetable):
         for slot in slots:
             self._windows.setdefault(slot, slot - self.schedule.interval + _SECOND)
 
-    def unknown_period(self, run: Run) -> tuple[int, int] | None:
+    def unknown_period(self, run: StartedRun) -> tuple[int, int] | None:
         """Return the time from a late run until the runs in memory begin, or None."""
         if run.at >= self.known_from or not self._is_in_a_window(run.at):
             return None
@@ -81,7 +81,7 @@ class Intervals(Timetable):
         """Return the start of a slot's window if the slot is out of step with the others, or else 0."""
         return self._windows[slot] if slot in self._added else 0
 
-    def placed(self, run: Run) -> Placed:
+    def placed(self, run: StartedRun) -> Placed:
         """Give a cancelled run its start in place of a slot, if it restarts the interval."""
         restarts = not (run.is_unscheduled or self.expect.success_every)
         return Placed(run, run.at if restarts and run.is_cancelled else 0)
@@ -178,9 +178,9 @@ class Intervals(Timetable):
         self._end = self.schedule.due_after(self.since)
 
 
-def timetable_of(contract: Contract, upto: int, since: int = 0, keeps_rhythm: bool = False) -> Timetable:
+def timetable_of(contract: Contract, upto: int, since: int = 0, keeps_phase: bool = False) -> Timetable:
     """The timetable that fits a contract's schedule. Raises `ScheduleError`."""
     assert contract.expect is not None
     if schedule_of(contract.expect).is_rolling:
-        return Intervals(contract, upto, since, keeps_rhythm)
+        return Intervals(contract, upto, since, keeps_phase)
     return Timetable(contract, upto)

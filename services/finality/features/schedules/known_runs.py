@@ -10,13 +10,13 @@ from finality.core.contracts.contract import Contract
 from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.event import ENDED, TRIGGER, UNSCHEDULED
 from finality.core.job_key import parse_job_key
-from finality.features.schedules.per_series import MOST_OWNERS
+from finality.features.schedules.per_series import MAX_OWNERS
 from finality.features.schedules.started_runs import is_rerun
-from finality.features.schedules.timetable import Run
+from finality.features.schedules.timetable import StartedRun
 from finality.index.find_runs import RunQuery
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run as StoredRun
+from finality.index.runs import StoredRun
 from finality.index.search_text import searchable
 from finality.index.series_members import DAY, is_placeholder_key, member_of
 
@@ -29,9 +29,9 @@ __all__ = [
     "with_stored_start",
 ]
 
-_MOST_RUNS = 20_000
-_MOST_MATCHES = 200
-_MOST_OBSERVED = 1_000
+_MAX_RUNS = 20_000
+_MAX_MATCHES = 200
+_MAX_OBSERVED = 1_000
 _MAX_AGE_MS = 30 * 86_400_000  # By default, the state machine closes a silent run after this time.
 
 
@@ -46,12 +46,12 @@ def series_of_earlier_run(jobs: IndexReader, contract: Contract) -> str:
     literals = [text for glob in (contract.names, contract.series) if glob for text in glob.literals()]
     if not (text := max(literals, key=len, default="")):
         return ""
-    rows, _ = jobs.page(JobQuery(tenant=contract.tenant, text=text, phrase=searchable(text)), _MOST_MATCHES)
+    rows, _ = jobs.page(JobQuery(tenant=contract.tenant, text=text, phrase=searchable(text)), _MAX_MATCHES)
     alone = SelectorIndex([contract])
     return next((row.run.series for row in rows if _is_run_of(contract, alone, row.run)), "")
 
 
-def with_stored_start(jobs: IndexReader, run: Run) -> Run:
+def with_stored_start(jobs: IndexReader, run: StartedRun) -> StartedRun:
     """Give a run its earlier start from the index, if it has one.
 
     After a restart or an edit, reading begins in the middle of some runs. Their later reports must not fill a later
@@ -82,7 +82,7 @@ class ObservedStarts:
     def __init__(self, stored: Mapping[str, tuple[int, int]]) -> None:
         self._runs = dict(stored)
 
-    def track(self, run: Run) -> Run:
+    def track(self, run: StartedRun) -> StartedRun:
         """Record a run, and return it with its earlier start if one is known."""
         if run.slot or run.is_unscheduled or run.is_success or (run.has_start_time and not self._runs):
             return run
@@ -95,7 +95,7 @@ class ObservedStarts:
         reported = run.at // NS_PER_MS
         start = min(reported, self._runs.get(key, (reported, 0))[0])
         self._runs[key] = (start, run.end // NS_PER_MS)
-        if len(self._runs) > _MOST_OBSERVED:
+        if len(self._runs) > _MAX_OBSERVED:
             ended = (other for other, (_, end) in self._runs.items() if end)
             del self._runs[next(ended, next(iter(self._runs)))]
         return run._replace(at=start * NS_PER_MS, is_ending=False, created=0) if start < reported else run
@@ -109,17 +109,19 @@ class ObservedStarts:
         return dict(self._runs)
 
 
-def runs_between(jobs: IndexReader, contract: Contract, run: Run, period: tuple[int, int]) -> Iterator[Run]:
+def runs_between(
+    jobs: IndexReader, contract: Contract, run: StartedRun, period: tuple[int, int]
+) -> Iterator[StartedRun]:
     """Yield the stored runs that started in a period, and that can compete with `run` for a slot."""
     series = run.series if contract.expect is not None and contract.expect.per == "series" else ""
-    for row in jobs.runs(RunQuery(contract.tenant, MOST_OWNERS, series, "" if series else contract.name, *period)):
+    for row in jobs.runs(RunQuery(contract.tenant, MAX_OWNERS, series, "" if series else contract.name, *period)):
         stored = row.run
         start = _first_start(stored)
         has_run = start or stored.phase in ENDED or stored.phase == "RUNNING"
         if not has_run or stored.contract[0] != contract.name or is_placeholder_key(stored.job):
             continue
         trigger = stored.labels.get(TRIGGER, "")
-        yield Run(
+        yield StartedRun(
             *(stored.job, start or stored.began, stored.slot_ns, trigger == "scheduled", stored.series),
             is_unscheduled=trigger in UNSCHEDULED or is_rerun(stored.labels),
             is_ending=not start and stored.phase in ENDED,
@@ -132,7 +134,7 @@ def runs_between(jobs: IndexReader, contract: Contract, run: Run, period: tuple[
         )
 
 
-def _open_since(stored: StoredRun, run: Run) -> int:
+def _open_since(stored: StoredRun, run: StartedRun) -> int:
     """Return since when a run without a start time has been open, or 0 if it may only now have left its queue."""
     if run.has_start_time or run.created or not stored.created:
         return 0
@@ -157,14 +159,15 @@ def _is_run_of(contract: Contract, others: SelectorIndex, run: StoredRun) -> boo
     return chosen is contract and not is_placeholder_key(run.job)
 
 
-def known_runs(jobs: IndexReader, contract: Contract, others: SelectorIndex) -> Iterator[Run]:
+def known_runs(jobs: IndexReader, contract: Contract, others: SelectorIndex) -> Iterator[StartedRun]:
     """The latest stored runs that the contract would select among the tenant's other contracts."""
-    pattern, series = contract.series or contract.names, jobs.series_states(contract.tenant)
+    pattern = contract.series or contract.names
+    series = jobs.series_states(contract.tenant)
     names = [name for name, (own, _) in series.items() if own == contract.name or (pattern and pattern.matches(name))]
-    limit = max(1, min(2 * MOST_OWNERS if contract.split_by else 20, _MOST_RUNS // max(1, len(names))))
-    for name in names[:_MOST_RUNS]:
+    limit = max(1, min(2 * MAX_OWNERS if contract.split_by else 20, _MAX_RUNS // max(1, len(names))))
+    for name in names[:_MAX_RUNS]:
         for row in jobs.runs(RunQuery(contract.tenant, limit, name, newest_first=True)):
             run = row.run
             if _is_run_of(contract, others, run) and run.labels.get(TRIGGER) not in UNSCHEDULED:
                 labels = member_of(run.job, run.labels, contract.split_by).labels
-                yield Run(run.job, run.began, series=run.series, name=run.name, labels=labels)
+                yield StartedRun(run.job, run.began, series=run.series, name=run.name, labels=labels)

@@ -51,8 +51,10 @@ def missed_run(timetable: Timetable, slot: int, others: SelectorIndex, owner: Ow
 
     Without an `owner`, the series is that of the last run, unless another contract would then select the event.
     """
-    contract, over = timetable.contract, timetable.closes_at(slot)
-    event, series = missed_job(contract, slot, over), example_series(contract)
+    contract = timetable.contract
+    over = timetable.closes_at(slot)
+    event = missed_job(contract, slot, over)
+    series = example_series(contract)
     if owner is not None:
         event |= {"job": f"{event['job']}~{owner.suffix}", "labels": event["labels"] | dict(owner.labels)}
         event["name"], series = owner.name if contract.names or not owner.series else "", owner.series

@@ -11,7 +11,7 @@ from finality.core.log.ticks import Completeness, Gap
 from finality.core.plurals import counted
 from finality.features.schedules.expected_runs import Decided, GapSlot, Unjudged, moment
 from finality.features.schedules.slot_assignment import SKEW
-from finality.features.schedules.timetable import Run, Timetable
+from finality.features.schedules.timetable import StartedRun, Timetable
 from finality.runtime.service_log import SERVICE_LOG
 
 __all__ = ["NotJudged", "SlotRecord", "ends_earlier_slot", "gap_over", "interval_filled_late"]
@@ -31,13 +31,16 @@ class NotJudged(NamedTuple):
     known_series: str = ""  # A series that has really run. Without one, the event's series may be only an example.
 
 
-def gap_over(timetable: Timetable, slot: int, ticks: Completeness, earlier: Callable[[], Iterable[Run]]) -> Gap | None:
+def gap_over(
+    timetable: Timetable, slot: int, ticks: Completeness, earlier: Callable[[], Iterable[StartedRun]]
+) -> Gap | None:
     """Return the ingest gap in which the report for a slot may have been lost, or None.
 
     With a rolling interval, the run can come before its slot. It is assumed not to come much sooner than the shortest
     spacing of the `earlier` runs.
     """
-    schedule, closes = timetable.schedule, timetable.closes_at(slot)
+    schedule = timetable.schedule
+    closes = timetable.closes_at(slot)
     gap = ticks.gap_within(slot - schedule.interval if schedule.is_rolling else slot, closes)
     if gap is None or not schedule.is_rolling:
         return gap
@@ -46,14 +49,14 @@ def gap_over(timetable: Timetable, slot: int, ticks: Completeness, earlier: Call
     return ticks.gap_within(slot - schedule.interval + soonest, closes)
 
 
-def interval_filled_late(timetable: Timetable, waiting: Iterable[int], run: Run) -> int:
+def interval_filled_late(timetable: Timetable, waiting: Iterable[int], run: StartedRun) -> int:
     """Return the first of the unjudged ends of rolling intervals that a late-reported run was on time for, or 0."""
     reach = timetable.schedule.interval - timetable.grace
     near = (slot for slot in waiting if slot - reach <= run.at <= timetable.closes_at(slot))
     return 0 if run.is_unscheduled else next(near, 0)
 
 
-def ends_earlier_slot(timetable: Timetable, waiting: Iterable[int], run: Run) -> bool:
+def ends_earlier_slot(timetable: Timetable, waiting: Iterable[int], run: StartedRun) -> bool:
     """Whether a run that reported only its end falls between an unjudged slot and the next slot.
 
     Such a run proves no punctual start for the first slot, and must not count as an early run for the second.
@@ -86,11 +89,11 @@ class SlotRecord:
         """Forget a missed slot."""
         self.missed = tuple(row for row in self.missed if row[1] != job)
 
-    def missed_by(self, run: Run) -> list[int]:
+    def missed_by(self, run: StartedRun) -> list[int]:
         """The missed slots that a run may belong to."""
         return [slot * _MS for slot, job in self.missed if job.endswith("Z") or job.endswith(f"~{run.owner.suffix}")]
 
-    def unjudged_for(self, run: Run) -> dict[int, GapSlot]:
+    def unjudged_for(self, run: StartedRun) -> dict[int, GapSlot]:
         """The unjudged slots that a run may belong to, by their time."""
         owners = ("", run.owner.suffix) if self.gap_slots else ()
         return {row.slot * _MS: row for row in self.gap_slots if row.owner in owners}

@@ -15,14 +15,14 @@ from typing import NamedTuple
 from finality.calendar.days_off import NEVER
 from finality.core.contracts.contract import Contract
 from finality.features.schedules.intervals import timetable_of
-from finality.features.schedules.timetable import AT_ONCE, Owner, Run, Timetable
+from finality.features.schedules.timetable import AT_ONCE, Owner, StartedRun, Timetable
 from finality.index.series_members import SILENCE, SILENT_SLOTS
 
-__all__ = ["MOST_OWNERS", "OwnerNote", "PerSeries", "owners_of", "timetable_for"]
+__all__ = ["MAX_OWNERS", "OwnerNote", "PerSeries", "owners_of", "timetable_for"]
 
-MOST_OWNERS = 1_000
+MAX_OWNERS = 1_000
 _LATEST_REPORT = 3_600 * 10**9  # An older first run is an import, and makes no decided slot a miss.
-_MOST_BYTES = 400_000  # The size limit for the names of a contract's series, which are stored in one record.
+_MAX_BYTES = 400_000  # The size limit for the names of a contract's series, which are stored in one record.
 
 
 class OwnerNote(NamedTuple):
@@ -59,14 +59,16 @@ class PerSeries(Timetable):
         upto: int,
         since: int = 0,
         owners: Iterable[OwnerNote] = (),
-        keeps_rhythm: bool = False,
+        keeps_phase: bool = False,
     ) -> None:
         super().__init__(contract, upto)
-        self._keeps_rhythm = keeps_rhythm
-        self._whole = timetable_of(contract, upto, since, keeps_rhythm)
+        self._keeps_phase = keeps_phase
+        self._whole = timetable_of(contract, upto, since, keeps_phase)
         self._owed: dict[object, _Owed] = {}
         self._reopens_from = upto  # A late first run must not decide the slots up to this time again.
-        self._wake_at, self._bytes, self.is_full = self._whole.wake_time(), 0, False
+        self._wake_at = self._whole.wake_time()
+        self._bytes = 0
+        self.is_full = False
         for owner, last, own_since in owners:
             self._add(owner, last * 10**6, own_since * 10**6, upto)
         self.since = self._earliest_interval()
@@ -78,7 +80,7 @@ class PerSeries(Timetable):
             for owner, timetable, starts in self._owed.values()
         )
 
-    def enrol(self, run: Run) -> None:
+    def enrol(self, run: StartedRun) -> None:
         """Start expecting runs of a run's series, unless the run was manual or is too old to show that it is in use.
 
         A first run that is reported late has the effect that it would have had in time, also on decided slots.
@@ -96,7 +98,8 @@ class PerSeries(Timetable):
         if (owed := self._owed.pop(owner.key, None)) is not None:
             self._reopens_from = max(self._reopens_from, self.upto)
             self._bytes -= len(ascii(owed.owner))
-            self.is_changed, self.is_full = True, False
+            self.is_changed = True
+            self.is_full = False
 
     def keep(self, owner: Owner, slot: int) -> None:
         """Count a paused slot as activity, so that a `splitBy` value does not stop being expected during a
@@ -105,14 +108,14 @@ class PerSeries(Timetable):
         if (owed := self._owed.get(owner.key)) is not None:
             insort(owed.starts, slot)
 
-    def of(self, run: Run) -> Timetable:
+    def of(self, run: StartedRun) -> Timetable:
         """Return the timetable of a run's series, or that of the whole contract if the series is not expected."""
         owed = self._owed.get(run.owner.key)
         timetable = self._whole if owed is None else owed.timetable
         timetable.span = self.span
         return timetable
 
-    def began(self, run: Run) -> int | None:
+    def began(self, run: StartedRun) -> int | None:
         """Record a run's start in its series' timetable, and return the slot that it fills, or None."""
         self.enrol(run)
         timetable = self.of(run)
@@ -184,13 +187,14 @@ class PerSeries(Timetable):
         return sorted(found, key=lambda miss: miss[0])
 
     def _add(self, owner: Owner, last: int, since: int, upto: int) -> None:
-        if len(self._owed) >= MOST_OWNERS or self._bytes > _MOST_BYTES:
+        if len(self._owed) >= MAX_OWNERS or self._bytes > _MAX_BYTES:
             self.is_full = True
             return
-        timetable = timetable_of(self.contract, upto, since if upto else 0, self._keeps_rhythm)
+        timetable = timetable_of(self.contract, upto, since if upto else 0, self._keeps_phase)
         self._owed[owner.key] = _Owed(owner, timetable, [last])
         self._bytes += len(ascii(owner))
-        self._wake_at, self.is_changed = min(self._wake_at, timetable.wake_time()), True
+        self._wake_at = min(self._wake_at, timetable.wake_time())
+        self.is_changed = True
 
     def _earliest_interval(self) -> int:
         return min((owed.timetable.since for owed in self._owed.values()), default=self._whole.since)
@@ -216,13 +220,13 @@ class PerSeries(Timetable):
 
 
 def timetable_for(
-    contract: Contract, upto: int, since: int = 0, owners: Iterable[OwnerNote] = (), keeps_rhythm: bool = False
+    contract: Contract, upto: int, since: int = 0, owners: Iterable[OwnerNote] = (), keeps_phase: bool = False
 ) -> Timetable:
     """Create a contract's timetable. Stored `owners` from a version with other `splitBy` labels are left out."""
     if contract.expect is None or contract.expect.per != "series":
-        return timetable_of(contract, upto, since, keeps_rhythm)
+        return timetable_of(contract, upto, since, keeps_phase)
     kept = [note for note in owners if dict(note.owner.labels).keys() == set(contract.split_by)]
-    return PerSeries(contract, upto, since, kept, keeps_rhythm)
+    return PerSeries(contract, upto, since, kept, keeps_phase)
 
 
 def owners_of(timetable: Timetable) -> tuple[OwnerNote, ...]:

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from finality.index.slot_keys import owner_suffix
 
-__all__ = ["Owner", "Run"]
+__all__ = ["Owner", "StartedRun"]
 
 
 class Owner(NamedTuple):
@@ -30,7 +30,7 @@ class Owner(NamedTuple):
         return owner_suffix(*self.key)
 
 
-class Run(NamedTuple):
+class StartedRun(NamedTuple):
     """A job that has started.
 
     - `at`: when it started, in ns UTC.
@@ -81,7 +81,7 @@ class Run(NamedTuple):
     certified_start: int = 0
     succeeded: int = 0
     is_history: bool = False
-    change: tuple[Run, Run] | None = None
+    change: tuple[StartedRun, StartedRun] | None = None
 
     @property
     def owner(self) -> Owner:

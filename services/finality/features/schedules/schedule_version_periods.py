@@ -15,7 +15,7 @@ from finality.core.contracts.contract import Contract
 from finality.features.schedules.contract_versions import Version
 from finality.features.schedules.expected_runs import Decided
 from finality.features.schedules.per_series import owners_of, timetable_for
-from finality.features.schedules.timetable import Run, Timetable
+from finality.features.schedules.timetable import StartedRun, Timetable
 from finality.features.schedules.validation_and_slots import fault_of
 
 __all__ = ["Period", "Periods"]
@@ -40,7 +40,7 @@ class Period:
         """Whether the period may still have a slot to decide."""
         return not self.is_removed and self.timetable.upto < self.until
 
-    def timetable_of(self, run: Run) -> Timetable:
+    def timetable_of(self, run: StartedRun) -> Timetable:
         """Return the timetable of a run's series, limited to the slots of this period."""
         self.timetable.span = (self.since, self.until)
         return self.timetable.of(run)
@@ -54,7 +54,7 @@ class Period:
         former = [grace for grace, replaced in self.former_graces if slot - grace < replaced]
         return slot - max([self.timetable.grace, *former])
 
-    def with_former_grace(self, run: Run) -> Run:
+    def with_former_grace(self, run: StartedRun) -> StartedRun:
         """Move a start from before the edit into the first slot's grace period, if it was in a former one."""
         timetable = self.timetable
         if run.at > self.since or not self.former_graces:
@@ -153,7 +153,7 @@ class Periods:
         """The period that has a slot, or else the nearest one."""
         return next((period for period in self.all if slot <= period.until), self.all[-1])
 
-    def of_run(self, run: Run) -> Period:
+    def of_run(self, run: StartedRun) -> Period:
         """The period whose schedule a run follows. The result does not depend on other runs or on a restart.
 
         That is the period in which the run was first reported, unless the run had started shortly before that period,
@@ -210,7 +210,7 @@ def _selection(contract: Contract) -> object:
     return selector, contract.split_by, bool(contract.expect.success_every)
 
 
-def _is_from_before(run: Run, period: Period, previous: Period) -> bool:
+def _is_from_before(run: StartedRun, period: Period, previous: Period) -> bool:
     if previous.until != period.since:
         return False
     if period.since - _DAY < (run.slot or run.at) <= period.since:
@@ -218,13 +218,13 @@ def _is_from_before(run: Run, period: Period, previous: Period) -> bool:
     return _awaits(run, previous, period.since) and not _has_slot_for(run, period)
 
 
-def _awaits(run: Run, period: Period, edit: int) -> bool:
+def _awaits(run: StartedRun, period: Period, edit: int) -> bool:
     """Whether the run is on time for a slot of the period that was still open at the time of an edit."""
     slot = period.timetable.own_slot(run)
     return period.has_slot(slot) and period.timetable.closes_at(slot) >= edit
 
 
-def _has_slot_for(run: Run, period: Period) -> bool:
+def _has_slot_for(run: StartedRun, period: Period) -> bool:
     return period.since < period.timetable.own_slot(run) <= run.at
 
 

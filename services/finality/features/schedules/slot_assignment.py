@@ -19,7 +19,7 @@ from typing import NamedTuple
 from finality.calendar.compiled import Schedule
 from finality.calendar.days_off import NEVER
 from finality.core.contracts.contract import Contract
-from finality.features.schedules.run_facts import Run
+from finality.features.schedules.run_facts import StartedRun
 
 __all__ = ["SKEW", "Claim", "Rank", "assign", "claim_of", "closing_time", "slots_for"]
 
@@ -66,7 +66,7 @@ def assign(claims: Iterable[Claim], filled: Mapping[int, Claim]) -> dict[int, Cl
     return changes
 
 
-def claim_of(contract: Contract, schedule: Schedule, run: Run) -> Claim:
+def claim_of(contract: Contract, schedule: Schedule, run: StartedRun) -> Claim:
     """Return the slots that a run can fill. One without a start tries those at its creation first."""
     by_ending = _reports_end(contract)
     starts = [run.created, run.at] if run.created and not by_ending else [run.certified_start or run.at, run.at]

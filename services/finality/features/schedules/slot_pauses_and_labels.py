@@ -15,7 +15,7 @@ from finality.features.schedules.example_job import example_series
 from finality.features.schedules.known_runs import series_of_earlier_run
 from finality.features.schedules.missed_run_events import is_selected
 from finality.features.schedules.per_series import PerSeries
-from finality.features.schedules.timetable import Owner, Run, Timetable
+from finality.features.schedules.timetable import Owner, StartedRun, Timetable
 from finality.features.series.labels import recent_labels
 from finality.features.series.records import BREAKS, Break
 from finality.features.series.repeating_pauses import covers_slot
@@ -26,7 +26,7 @@ from finality.index.series_queries import latest_real_run_of_contract
 __all__ = ["SeriesSlots"]
 
 _Empty = list[tuple[int, Owner | None]]
-_Runs = Callable[[], Iterable[Run]]
+_Runs = Callable[[], Iterable[StartedRun]]
 
 
 class SeriesSlots:
@@ -36,7 +36,8 @@ class SeriesSlots:
     """
 
     def __init__(self, jobs: IndexReader, registry: Registry) -> None:
-        self._jobs, self._registry = jobs, registry
+        self._jobs = jobs
+        self._registry = registry
 
     def expected(self, timetable: Timetable, empty: _Empty, stored_runs: _Runs) -> _Empty:
         """Filter empty slots down to those not covered by a pause or a retirement.
@@ -60,7 +61,8 @@ class SeriesSlots:
 
         Any other label may identify a single run, which an action for the missed run must not act on.
         """
-        own, series = event["labels"], event.get("series", "")
+        own = event["labels"]
+        series = event.get("series", "")
         recent = recent_labels(
             self._jobs,
             contract.tenant,
@@ -120,10 +122,8 @@ class SeriesSlots:
 
         After a pause, a rolling schedule gets a whole interval.
         """
-        closes, interval = (
-            timetable.closes_at(slot),
-            timetable.schedule.interval if timetable.schedule.is_rolling else 0,
-        )
+        closes = timetable.closes_at(slot)
+        interval = timetable.schedule.interval if timetable.schedule.is_rolling else 0
         breaks = self._registry.all_breaks(timetable.contract.tenant, series)
         for period in reversed([*(one for one in breaks.members if one.applies_to(dict(labels))), *breaks.periods]):
             opens = slot - interval if period.kind == "paused" else slot

@@ -28,7 +28,7 @@ from finality.core.event import ENDED, ORDER_LABEL, TRIGGER, UNSCHEDULED, is_tim
 from finality.core.job_key import JobKey, parse_job_key
 from finality.core.jobs.describing.description import MAX_TEXT
 from finality.core.jobs.finished_jobs import FinishedJobs
-from finality.features.schedules.run_facts import Run
+from finality.features.schedules.run_facts import StartedRun
 from finality.features.schedules.slot_assignment import SKEW
 from finality.index.series_members import is_placeholder_key, member_of
 
@@ -54,7 +54,7 @@ class Begun(NamedTuple):
 
     tenant: str
     contract: str
-    run: Run
+    run: StartedRun
 
 
 class _Said(msgspec.Struct, gc=False):
@@ -224,7 +224,7 @@ class BegunRuns:
             return None  # A later event may still say whose run this is.
         is_repeat = known.has_begun and at == known.at
         known.reported = known.reported if is_repeat else now
-        run = Run(
+        run = StartedRun(
             *(said.job, at, known.slot, known.is_scheduled, known.series, known.is_unscheduled, is_repeat),
             is_ending=is_ending,
             is_cancelled=known.is_cancelled,

@@ -18,10 +18,10 @@ from finality.calendar.compiled import schedule_of
 from finality.calendar.days_off import NEVER
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.schedule_fields import FINISH_METRIC
-from finality.features.schedules.run_facts import Owner, Run
+from finality.features.schedules.run_facts import Owner, StartedRun
 from finality.features.schedules.slot_assignment import Claim, Rank, assign, claim_of, closing_time, slots_for
 
-__all__ = ["AT_ONCE", "Owner", "Placed", "Run", "Timetable", "evidence_for"]
+__all__ = ["AT_ONCE", "Owner", "Placed", "StartedRun", "Timetable", "evidence_for"]
 
 _KEPT = 300  # The job index is asked about runs before the latest ones.
 _REREAD = 3_600 * 10**9  # A new validator reads the runs of the slots this long before its checkpoint.
@@ -36,7 +36,7 @@ class Placed(NamedTuple):
     slot may have been decided without it.
     """
 
-    run: Run
+    run: StartedRun
     slot: int = 0
     is_overdue: bool = False
     is_reported_late: bool = False
@@ -65,8 +65,8 @@ class Timetable:
         self.grace = self.schedule.grace
         self.since = 0
         self._filled: dict[int, Claim] = {}
-        self._runs: dict[str, tuple[Run, Claim]] = {}
-        self._moved: dict[str, tuple[Run, Claim]] = {}
+        self._runs: dict[str, tuple[StartedRun, Claim]] = {}
+        self._moved: dict[str, tuple[StartedRun, Claim]] = {}
         self._due: int | None = None  # the first slot after `upto`, once it is known
         self.unjudged: list[int] = []
         self.emptied: set[int] = set()
@@ -79,11 +79,11 @@ class Timetable:
         """Continue under another version of the contract that expects the same runs."""
         self.contract = contract
 
-    def of(self, run: Run) -> Timetable:
+    def of(self, run: StartedRun) -> Timetable:
         """Return the timetable that has the slots of a run's series."""
         return self
 
-    def began(self, run: Run) -> int | None:
+    def began(self, run: StartedRun) -> int | None:
         """Record a run's start, and return the slot that it fills. Return None if it fills none or already had it."""
         if run.change:
             return self._correct(run._replace(change=None), *run.change)
@@ -109,14 +109,14 @@ class Timetable:
         """Return 0, because only `Intervals` has slots that are out of step."""
         return 0
 
-    def recall(self, runs: Iterable[Run]) -> None:
+    def recall(self, runs: Iterable[StartedRun]) -> None:
         """Add stored runs that are not in memory, so that their slots count as taken."""
         for run in runs:
             if not run.is_unscheduled and run.job not in self._runs:
                 self._place(run, self._claim(run))
                 self._moved.pop(run.job, None)
 
-    def unknown_period(self, run: Run) -> tuple[int, int] | None:
+    def unknown_period(self, run: StartedRun) -> tuple[int, int] | None:
         """Return the period whose stored runs `recall` needs before `began` can place this run, or None."""
         earliest = run.slot or run.created or run.at
         if run.is_unscheduled or self.schedule.is_rolling or (earliest - self.grace > self.upto and not run.is_ending):
@@ -130,17 +130,17 @@ class Timetable:
             return None  # It will be sent nothing.
         return min(slots) - self.grace, self.closes_at(max(slots))
 
-    def pin(self, run: Run, slot: int) -> None:
+    def pin(self, run: StartedRun, slot: int) -> None:
         """Treat a run as if it named its slot, because a slot that was sent to a run cannot be taken back."""
         self._filled[slot] = Claim(Rank.NAMES_SLOT, run.at, run.job, (slot,))
         self._runs[run.job] = (run._replace(slot=slot), self._filled[slot])
 
-    def placed(self, run: Run) -> Placed:
+    def placed(self, run: StartedRun) -> Placed:
         """Return a run with the slot that it has now."""
         known = self._runs.get(run.job)
         return self._placed(run, known[1]) if known else Placed(run)
 
-    def filled_by(self, run: Run) -> int | None:
+    def filled_by(self, run: StartedRun) -> int | None:
         """The slot that a run fills."""
         known = self._runs.get(run.job)
         return None if known is None or known[1].rank == Rank.ENDED_LATE else self._slot_of(known[1]) or None
@@ -157,7 +157,7 @@ class Timetable:
                 del self._runs[job]
         return found
 
-    def own_slot(self, run: Run) -> int:
+    def own_slot(self, run: StartedRun) -> int:
         """Return the slot that a run belongs to, whether or not it is already filled, or 0."""
         if run.slot:
             return next(iter(slots_for(self.schedule, run.slot)), 0)
@@ -216,7 +216,7 @@ class Timetable:
         self.unjudged += hidden
         return empty[len(hidden) :]
 
-    def _correct(self, run: Run, before: Run, after: Run) -> int | None:
+    def _correct(self, run: StartedRun, before: StartedRun, after: StartedRun) -> int | None:
         """Place a run again, and note the decided slots that this empties.
 
         Only the input can empty a slot, because the job index has only an estimate of a retried run's first start.
@@ -230,7 +230,7 @@ class Timetable:
         self.emptied.update(one for one in lost - self._filled.keys() if self.known_from < one <= self.upto)
         return slot
 
-    def _note_start(self, run: Run) -> None:
+    def _note_start(self, run: StartedRun) -> None:
         """Update `lacks_starts`. If runs overlap, a job that does send starts can have endings that match none."""
         series = run.owner.key[0]
         if not run.is_ending:
@@ -243,7 +243,7 @@ class Timetable:
         self.is_changed |= self.lacks_starts != run.is_ending
         self.lacks_starts = run.is_ending
 
-    def _claim(self, run: Run) -> Claim:
+    def _claim(self, run: StartedRun) -> Claim:
         after, until = self.span
         if max(run.at, run.slot, run.created) + self.grace <= after:  # An imported run needs no search of the calendar.
             return Claim(Rank.STARTED, run.at, run.job, ())
@@ -256,11 +256,11 @@ class Timetable:
                 return slot
         return 0
 
-    def _placed(self, run: Run, claim: Claim) -> Placed:
+    def _placed(self, run: StartedRun, claim: Claim) -> Placed:
         slot = self._slot_of(claim)
         return Placed(run, slot, bool(slot) and claim.rank == Rank.ENDED_LATE)
 
-    def _place(self, run: Run, claim: Claim) -> None:
+    def _place(self, run: StartedRun, claim: Claim) -> None:
         """Add or replace a run's claim, and note each run whose slot changes."""
         former = self._runs[run.job][1] if run.job in self._runs else None
         self._runs[run.job] = (run, claim)

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from contextlib import suppress
 
 from finality.core.errors import Retry
-from finality.features.schedules.timetable import Run
+from finality.features.schedules.timetable import StartedRun
 
 __all__ = ["ScheduledSeries"]
 
@@ -27,7 +27,7 @@ class ScheduledSeries:
         self._is_stored = is_stored
         self._has_scheduled: dict[str, bool] = {}
 
-    def classify(self, run: Run) -> Run:
+    def classify(self, run: StartedRun) -> StartedRun:
         """Record a run, and return it flagged as unscheduled if it has another trigger and its series has scheduled
         runs.
 

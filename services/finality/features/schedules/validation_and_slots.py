@@ -51,7 +51,8 @@ def fault_of(expect: Expect) -> tuple[str, str, str]:
 
 def schedule_warnings(contract: Contract) -> list[Fault]:
     """Return warnings about a valid schedule that may not do what the contract's author expects."""
-    expect, found = contract.expect, []
+    expect = contract.expect
+    found = []
     if expect is not None and expect.cron and not expect.dialect:
         doubts = {doubt for line in expect.cron.splitlines() if (doubt := day_warning(line))}
         found += [Fault(("spec", "expect", "cron"), *doubt, warning=True) for doubt in sorted(doubts)]

@@ -20,7 +20,8 @@ class AgentLink:
     """
 
     def __init__(self, ident: str, warn: Callable[[str], None]) -> None:
-        self._ident, self._warn = ident, warn
+        self._ident = ident
+        self._warn = warn
         self._path = os.environ.get("FINALITY_AGENT") or SOCKET
         self.is_present = self._path != "none" and os.access(self._path, os.W_OK)
 

@@ -14,7 +14,7 @@ from urllib.request import HTTPRedirectHandler, HTTPSHandler, Request, build_ope
 __all__ = ["MAX_URLS", "ApiEndpoint", "Response", "urls_in"]
 
 MAX_URLS = 8
-_MOST_BYTES = 1 << 20
+_MAX_BYTES = 1 << 20
 
 
 def urls_in(text: str) -> list[str]:
@@ -46,7 +46,8 @@ class ApiEndpoint:
         parts = urlsplit(url)
         if parts.scheme not in ("http", "https") or not parts.hostname or parts.port == 0 or "@" in parts.netloc:
             raise ValueError("not an HTTP URL without credentials")
-        self.host, self._url = parts.netloc, url
+        self.host = parts.netloc
+        self._url = url
         self._headers = {"Content-Type": "application/json", "User-Agent": user_agent}
         self._headers |= {"Authorization": f"Bearer {token}"} if token else {}
         # Without a context of our own, urllib would load the certificates for every request.
@@ -57,7 +58,7 @@ class ApiEndpoint:
         """Send one request. Raises `ValueError`, whose text may hold the token, if the URL or the token is invalid."""
         try:
             with self._opener.open(Request(self._url, body, self._headers), timeout=timeout_s) as response:
-                return Response(response.status, body=response.read(_MOST_BYTES))
+                return Response(response.status, body=response.read(_MAX_BYTES))
         except HTTPError as error:
             with error:
                 return Response(error.code, _detail(error))

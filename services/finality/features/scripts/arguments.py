@@ -30,7 +30,9 @@ class Arguments(NamedTuple):
 
 def parse(words: Sequence[str]) -> Arguments | None:
     """Parse the words after `exec`. Return None if Typer must show the help or explain a mistake."""
-    rest, values, no_tail = list(words), {}, False
+    rest = list(words)
+    values = {}
+    no_tail = False
     labels: tuple[str, ...] = ()
     while rest and rest[0].startswith("-"):
         word = rest.pop(0)

@@ -14,8 +14,6 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from finality.features.scripts.oom_kills import oom_kills
-
 __all__ = ["ENDING", "Child", "Exit"]
 
 ENDING = frozenset({signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM})
@@ -50,7 +48,7 @@ class Child:
         self._mask = signal.pthread_sigmask(signal.SIG_BLOCK, self._signals)
         self._has_terminal = _has_terminal()
         self._pid = 0
-        self._oom_kills = oom_kills()
+        self._oom_kills = _oom_kills()
 
     def start(self, command: Sequence[str], variables: Mapping[str, str], redirections: Mapping[int, int]) -> None:
         """Start the command. Raises `OSError` if it cannot be started."""
@@ -108,7 +106,8 @@ class Child:
     def wait(self, timeout_s: float, grace_s: float, resized: Callable[[], None]) -> Exit:
         """Wait for the command. After `timeout_s`, unless that is 0, send SIGTERM, and after `grace_s` more SIGKILL."""
         signal.setitimer(signal.ITIMER_REAL, timeout_s)
-        kill_at, received = 0.0, set[int]()
+        kill_at = 0.0
+        received = set[int]()
         family: set[int] = set()
         while not (ended := os.wait4(self._pid, os.WNOHANG))[0]:
             number, is_from_kernel = self._next_signal()
@@ -134,10 +133,11 @@ class Child:
         _, status, used = ended
         peak = used.ru_maxrss * (1 if os.uname().sysname == "Darwin" else 1024)
         cpu = round(used.ru_utime + used.ru_stime, 3)
-        code, was_terminated = os.waitstatus_to_exitcode(status), signal.SIGTERM in received and not self._has_terminal
+        code = os.waitstatus_to_exitcode(status)
+        was_terminated = signal.SIGTERM in received and not self._has_terminal
         # Other programs may share the cgroup. systemd terminates a whole unit after an OOM kill in it.
         was_killed = was_terminated or code in (-signal.SIGKILL, 128 + signal.SIGKILL)
-        was_oom_killed = was_killed and oom_kills() > self._oom_kills
+        was_oom_killed = was_killed and _oom_kills() > self._oom_kills
         return Exit(code, cpu, peak, bool(kill_at), bool(received & ENDING), was_terminated, was_oom_killed)
 
     def _next_signal(self) -> tuple[int, bool]:
@@ -168,7 +168,8 @@ def _has_terminal() -> bool:
 
 def _living(known: set[int], group: int) -> set[int]:
     """Return the running processes among `known`, the process group and their descendants. Without /proc, none."""
-    parents, found = {}, set()
+    parents = {}
+    found = set()
     for name in filter(str.isdigit, os.listdir("/proc") if os.path.isdir("/proc") else ()):
         with suppress(OSError, ValueError), open(f"/proc/{name}/stat", "rb") as file:
             state, parent, its_group = file.read().rpartition(b")")[2].split()[:3]
@@ -179,3 +180,14 @@ def _living(known: set[int], group: int) -> set[int]:
     while more := {pid for pid, parent in parents.items() if parent in found} - found:
         found |= more
     return found
+
+
+def _oom_kills() -> int:
+    """Return the number of OOM kills in this process's cgroup so far, or 0 on a system without a memory cgroup."""
+    with suppress(OSError, ValueError, LookupError):
+        with open("/proc/self/cgroup") as file:
+            paths = dict(line.rstrip("\n").split(":", 2)[1:] for line in file)
+        counters = f"/memory{paths['memory']}/memory.oom_control" if "memory" in paths else f"{paths['']}/memory.events"
+        with open(f"/sys/fs/cgroup{counters}") as file:
+            return int(dict(line.split() for line in file)["oom_kill"])
+    return 0

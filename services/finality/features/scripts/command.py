@@ -18,7 +18,7 @@ from finality.core.errors import DependencyError, UsageError
 from finality.features.scripts.agent_link import AgentLink
 from finality.features.scripts.arguments import Arguments, seconds
 from finality.features.scripts.child import ENDING, Child, Exit
-from finality.features.scripts.reported_run import Run
+from finality.features.scripts.reported_run import ReportedRun
 from finality.features.scripts.spark_link import link_spark
 from finality.features.scripts.stderr_tail import ErrorTail
 from finality.features.scripts.systemd_unit import timed_out_unit
@@ -36,7 +36,7 @@ def execute(arguments: Arguments) -> int:
     grace_s = seconds("--kill-after", arguments.kill_after)
     if not arguments.command[0]:
         raise UsageError("the command is empty; put it after --, as in 'finality exec --name backup -- ./backup.sh'")
-    run = Run(arguments.name, _warn, arguments.tenant)
+    run = ReportedRun(arguments.name, _warn, arguments.tenant)
     run.label(dict(label.partition("=")[::2] for label in arguments.labels))
     variables = _variables()
     spark = link_spark(arguments.command, variables, run.name, run.id)
@@ -48,7 +48,9 @@ def execute(arguments: Arguments) -> int:
     if spark.variables and run.is_reported:
         variables |= spark.variables
         run.has_application = True
-    child, tail, metrics = Child(), None, os.devnull
+    child = Child()
+    tail = None
+    metrics = os.devnull
     with suppress(OSError):  # The command runs even without the error tail and the metrics file.
         os.fstat(2)
         tail = None if arguments.no_tail else ErrorTail(spark.has_errors_in_output)
@@ -118,7 +120,7 @@ def _variables() -> dict[str, str]:
     return variables
 
 
-def _report(run: Run, ended: Exit, tail: str, timeout: str, usage: dict[str, str], hung: str) -> None:
+def _report(run: ReportedRun, ended: Exit, tail: str, timeout: str, usage: dict[str, str], hung: str) -> None:
     measured: dict[str, float | str] = dict(usage)
     measured |= {"cpu_seconds": ended.cpu_seconds, "peak_memory_bytes": ended.peak_memory_bytes}
     measured |= {"exit_code": ended.code} if ended.code >= 0 else {"exit_code": 128 - ended.code, "signal": -ended.code}
@@ -141,7 +143,7 @@ def _report(run: Run, ended: Exit, tail: str, timeout: str, usage: dict[str, str
         run.end("SUCCEEDED", "", "", measured)
 
 
-def _take_metrics(run: Run, path: str) -> None:
+def _take_metrics(run: ReportedRun, path: str) -> None:
     """Read the NAME=NUMBER lines that the command wrote, and delete their file."""
     if path == os.devnull:
         return
@@ -161,7 +163,8 @@ def _metrics_in(file: TextIO) -> Iterator[tuple[str, str]]:
     while line := file.readline(_LINE):
         name, _, value = line.partition("=")
         while len(line) == _LINE and not line.endswith("\n"):
-            line, value = file.readline(_LINE), ""
+            line = file.readline(_LINE)
+            value = ""
         if name.strip():
             yield name.strip(), value.strip()
 

@@ -166,7 +166,8 @@ class Delivery:
         if len(urls) > MAX_URLS:
             return 0, f"FINALITY_URL can list at most {MAX_URLS} URLs"
         results: SimpleQueue[tuple[int, str]] = SimpleQueue()
-        unasked, failures = list(urls), list[tuple[int, str]]()
+        unasked = list(urls)
+        failures = list[tuple[int, str]]()
 
         def ask(url: str) -> None:
             result = 0, "the request failed unexpectedly"

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from finality.features.scripts.delivery import Delivery
     from finality.features.scripts.output_delivery import OutputDelivery
 
-__all__ = ["MAX_METRICS", "MAX_TAIL", "NAME", "RUN_ID", "Run", "check_labels", "check_name"]
+__all__ = ["MAX_METRICS", "MAX_TAIL", "NAME", "RUN_ID", "ReportedRun", "check_labels", "check_name"]
 
 RUN_ID = r"^[A-Za-z0-9_-]{1,64}$"
 MAX_METRICS = 50
@@ -58,7 +58,7 @@ def check_labels(labels: Mapping[str, str]) -> Mapping[str, str]:
     return labels
 
 
-class Run:
+class ReportedRun:
     """A run that is reported to Finality.
 
     Empty arguments default to FINALITY_URL, FINALITY_TOKEN and FINALITY_TENANT. `warn` receives one line for each
@@ -80,7 +80,8 @@ class Run:
         self._rerun: dict[str, Any] = {"order": os.environ.get("FINALITY_ORDER", "")} if is_rerun else {}
         self._metrics: dict[str, str] = {}
         self._labels: dict[str, str] = {}
-        self._start, self._began = time.time_ns(), time.monotonic_ns()
+        self._start = time.time_ns()
+        self._began = time.monotonic_ns()
         self._starting: Background | None = None
         self._ended = threading.Event()
         self._deliveries: list[Delivery] = []
@@ -127,7 +128,8 @@ class Run:
         if self._starting is None:
             self._warn(f"the run of {self.name} was not reported; set FINALITY_URL to the URL of Finality's API")
             return
-        elapsed, deadline = time.monotonic_ns() - self._began, time.monotonic() + WAIT_S
+        elapsed = time.monotonic_ns() - self._began
+        deadline = time.monotonic() + WAIT_S
         metrics = self._metrics | {name: _decimal(value) for name, value in measured.items()}
         text = end_with_error(self._without_token(message).strip(), MAX_TAIL).encode(errors="replace").decode()
         ending = {"phase": phase, "reason": reason, "message": text, "end": self._start + elapsed}
@@ -137,7 +139,8 @@ class Run:
         if self.has_application:
             ending["has_application"] = True
         self._starting.wait(WAIT_S / 6)  # This wait usually prevents the start from being sent twice.
-        delivery, results = self._stored(ending), []
+        delivery = self._stored(ending)
+        results = []
         deadline = max(deadline, time.monotonic() + WAIT_S / 2)
         sending = Background(lambda: results.append(delivery.flush()))
         outputs = self._stored_output(delivery, phase, self._start + elapsed)

@@ -22,7 +22,7 @@ _SWITCHES = ("--help", "-h", "--load-spark-defaults", "--supervise", "--usage-er
 _SETTING_OF_OPTION = {"--master": "spark.master", "--deploy-mode": "spark.submit.deployMode"}
 _SETTING_OF_VARIABLE = {"MASTER": "spark.master", "DEPLOY_MODE": "spark.submit.deployMode"}
 _PROPERTY = re.compile(r"^[ \t]*(spark\.[^\s=:]+)[ \t]*[=:]?[ \t]*(.*)$", re.MULTILINE)
-_MOST_CHARACTERS = 1 << 20  # of a configuration file
+_MAX_CHARACTERS = 1 << 20  # of a configuration file
 
 
 class Submission(NamedTuple):
@@ -59,7 +59,7 @@ def read_start(path: str) -> str:
     """Return the start of a regular file, or "". A pipe is not read, because Spark would then miss its text."""
     if os.path.isfile(path):
         with suppress(OSError), open(path, encoding="utf-8", errors="replace") as file:
-            return file.read(_MOST_CHARACTERS)
+            return file.read(_MAX_CHARACTERS)
     return ""
 
 

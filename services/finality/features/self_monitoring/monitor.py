@@ -22,7 +22,7 @@ from finality.core.alerts import DISK_FULL, FAILURE_NAMES, MONITOR_NAMES, Failur
 from finality.core.errors import DependencyError, FinalityError, Retry, UsageError
 from finality.core.interfaces import Clock
 from finality.core.log.ticks import COLLECTOR, EVERY_SOURCE, VALIDATOR
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.notes import Notes
 from finality.features.alerts.checkpoints import UNWANTED
 from finality.features.alerts.http_post import receiver_route
@@ -40,7 +40,7 @@ from finality.features.self_monitoring.monitor_liveness import (
 )
 from finality.features.self_monitoring.notifier import SYSTEM_ALERTS, Notifier
 from finality.features.self_monitoring.probe import Place, Probe
-from finality.features.self_monitoring.problem_grouping import Finding, group_findings
+from finality.features.self_monitoring.problem_grouping import MonitorProblem, group_findings
 from finality.host.shared_resources import Shared
 from finality.kafka.alerts_topic import read_alerts
 from finality.kafka.client.read_to_end import end_offsets, offsets_at, read_to_end
@@ -101,7 +101,7 @@ class Monitor:
         self._presence_clock = PresenceClock()
         self._notifier: Notifier | None = None
         self._is_chosen = False  # Whether the last check chose this monitor as the sender.
-        self._published: dict[tuple[str, str], Finding] = {}
+        self._published: dict[tuple[str, str], MonitorProblem] = {}
         self._check_at_s = self._seconds() + _CHECK_S
         self._beat_at = 0
         self._beat_fault = ""
@@ -145,16 +145,16 @@ class Monitor:
             if self._error != before and not self._end.is_set():
                 SERVICE_LOG.event("monitor_failing", f"self-monitoring failed and will retry: {self._error}", "error")
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The alerts that this monitor has raised, and the times of the last deliveries."""
         counts = Counter(name for name, _ in self._published)
-        found = [Figure("finality_monitor_alerts", counts[name], (name,)) for name in MONITOR_NAMES]
+        found = [MetricSample("finality_monitor_alerts", counts[name], (name,)) for name in MONITOR_NAMES]
         for row in [row for row in self._outbox.receivers if not row.tenant]:
             found.append(
-                Figure("finality_receiver_last_success_timestamp_seconds", row.last_success / 1e3, (row.name,))
+                MetricSample("finality_receiver_last_success_timestamp_seconds", row.last_success / 1e3, (row.name,))
             )
         if self._is_notifying() and self._shared.context.alerts.heartbeat_url:
-            found.append(Figure("finality_heartbeat_last_success_timestamp_seconds", self._beat_at / 1e3))
+            found.append(MetricSample("finality_heartbeat_last_success_timestamp_seconds", self._beat_at / 1e3))
         return found
 
     def close(self) -> None:
@@ -167,7 +167,7 @@ class Monitor:
                 self._announce(replace(self._presence, has_stopped=True))
             self._notes.close()
 
-    def _check(self) -> list[Finding]:
+    def _check(self) -> list[MonitorProblem]:
         self._check_at_s = self._seconds() + _CHECK_S
         found = [*failure_findings(FAILURES.current()), *self._delivery_findings()]
         try:
@@ -188,26 +188,30 @@ class Monitor:
             full_disk = next((row.text for row in found if row.name == DISK_FULL), "")
             reason = full_disk or LOGIN_WATCH.refusal or error
             return [
-                Finding("KAFKA_UNREACHABLE", "", f"Kafka cannot be used, so this site has stopped working: {reason}")
+                MonitorProblem(
+                    "KAFKA_UNREACHABLE", "", f"Kafka cannot be used, so this site has stopped working: {reason}"
+                )
             ]
         return found
 
-    def _delivery_findings(self) -> Iterator[Finding]:
+    def _delivery_findings(self) -> Iterator[MonitorProblem]:
         for row in self._receivers():
             if row.is_disabled:
                 text = f"the receiver {row.name} answered 410 Gone and is disabled; correct its settings"
-                yield Finding("RECEIVER_DISABLED", row.name, text)
+                yield MonitorProblem("RECEIVER_DISABLED", row.name, text)
             elif row.fault:
                 state = f"has been failing since {moment(row.failing_since)}" if row.failing_since else "is failing"
                 text = f"the receiver {row.name} {state}: {row.fault}"
-                yield Finding("RECEIVER_FAILING", row.name, text, since=row.failing_since if row.tenant else None)
+                yield MonitorProblem(
+                    "RECEIVER_FAILING", row.name, text, since=row.failing_since if row.tenant else None
+                )
         if self._probe.is_lost:
             text = "the heartbeat's probe was not processed within a minute; check ingest, the voters and the validator"
-            yield Finding("PROBE_LOST", "", text)
+            yield MonitorProblem("PROBE_LOST", "", text)
         if self._beat_fault:
-            yield Finding("HEARTBEAT_FAILING", "", f"the heartbeat is not being sent: {self._beat_fault}")
+            yield MonitorProblem("HEARTBEAT_FAILING", "", f"the heartbeat is not being sent: {self._beat_fault}")
 
-    def _decide(self, found: list[Finding]) -> None:
+    def _decide(self, found: list[MonitorProblem]) -> None:
         context = self._shared.context
         site = self._shared.site
         now = self._now()
@@ -258,7 +262,7 @@ class Monitor:
                 PRESENCES.put(notes, ident, row, now, ends=now)
         PRESENCES.put(notes, self._ident, presence, now)
 
-    def _publish(self, findings: Sequence[Finding]) -> None:
+    def _publish(self, findings: Sequence[MonitorProblem]) -> None:
         """Add the monitor's own alerts to the process report, from which `finality site status` reads them.
 
         That command reads the other alerts from the components that raised them.
@@ -305,7 +309,7 @@ class Monitor:
     def _receivers(self) -> list[ReceiverHealth]:
         return [*self._outbox.receivers, *(notifier.receivers() if (notifier := self._notifier) else ())]
 
-    def _without_secrets(self, finding: Finding) -> Finding:
+    def _without_secrets(self, finding: MonitorProblem) -> MonitorProblem:
         text = scrub(finding.text, secrets_of(self._shared.context))
         return replace(finding, text=text)
 
@@ -337,7 +341,7 @@ def _call_heartbeat(options: AlertOptions) -> str:
     return "" if response.is_success else f"HTTP {response.status}"
 
 
-def check_log_time(site: OpenSite, now: int) -> Iterator[Finding]:
+def check_log_time(site: OpenSite, now: int) -> Iterator[MonitorProblem]:
     """Check that every partition of the active site gets clock ticks, and report the sources that are behind."""
     if site.genesis.parameters.log_time != "ticks":
         return
@@ -345,7 +349,7 @@ def check_log_time(site: OpenSite, now: int) -> Iterator[Finding]:
     ticks = [last_tick(site, one, ends[one], now - _RECENT_MS) for one in range(site.genesis.partitions)]
     if not all(ticks):
         text = "log time has stopped, so late and missing runs go unnoticed; check Redis, the voters and ingest"
-        yield Finding("LOG_TIME_HELD", "", text)
+        yield MonitorProblem("LOG_TIME_HELD", "", text)
     is_intake_down = any(until == tick.at for tick in ticks if tick for _, until in tick.gaps)
     components = {VALIDATOR: "validator"} | ({EVERY_SOURCE: "api"} if is_intake_down else {})
     scopes = {scope for tick in ticks if tick for scope in tick.behind if not scope.startswith(COLLECTOR)}
@@ -354,10 +358,10 @@ def check_log_time(site: OpenSite, now: int) -> Iterator[Finding]:
     for scope in scopes:
         name = "every source" if scope == EVERY_SOURCE else scope
         text = f"the reports of {name} are behind, so its late and missing runs go unnoticed; check the log of ingest"
-        yield stopped(components[scope]) if scope in components else Finding("SOURCE_BEHIND", scope, text)
+        yield stopped(components[scope]) if scope in components else MonitorProblem("SOURCE_BEHIND", scope, text)
 
 
-def check_collectors(context: Context, notes: Notes, now: int) -> Iterator[Finding]:
+def check_collectors(context: Context, notes: Notes, now: int) -> Iterator[MonitorProblem]:
     """Report the collectors that have stopped.
 
     Such a collector delays its jobs' deadlines, and cannot raise an alert.
@@ -366,10 +370,10 @@ def check_collectors(context: Context, notes: Notes, now: int) -> Iterator[Findi
         position = position_in(notes, name, now * 10**6)
         if position is not None and now - max(position.saved, position.ahead_saved) > expected.max_lag:
             text = f"collector {name} has stopped reading, so its late and missing runs go unnoticed; check its process"
-            yield Finding("COLLECTOR_BEHIND", f"collector:{name}", text)
+            yield MonitorProblem("COLLECTOR_BEHIND", f"collector:{name}", text)
 
 
-def check_processes(site: OpenSite, expects_executor: bool, now: int) -> Iterator[Finding]:
+def check_processes(site: OpenSite, expects_executor: bool, now: int) -> Iterator[MonitorProblem]:
     """Yield the problems that other processes report.
 
     The API may read these topics, but a validator with its own login may not.
@@ -377,7 +381,7 @@ def check_processes(site: OpenSite, expects_executor: bool, now: int) -> Iterato
     for told in read_alerts(site.kafka, site.names).values():
         if told.open:
             alert = told.alert
-            yield Finding(alert.name, alert.replica, alert.text.removeprefix(f"{alert.name}: "), alert.cause)
+            yield MonitorProblem(alert.name, alert.replica, alert.text.removeprefix(f"{alert.name}: "), alert.cause)
     start = offsets_at(site.kafka, site.names.processes, (0,), now - _RECENT_MS)[0]
     values = (row.value for row in read_to_end(site.kafka, site.names.processes, 0, start))
     reports = [row for row in current_reports(values, now) if row.site == site.name]
@@ -386,9 +390,9 @@ def check_processes(site: OpenSite, expects_executor: bool, now: int) -> Iterato
         yield stopped("executor")
 
 
-def failure_findings(failures: Iterable[Failure]) -> list[Finding]:
+def failure_findings(failures: Iterable[Failure]) -> list[MonitorProblem]:
     """Convert component failures to monitoring problems.
 
     A monitor's own alerts are left out, or they would never clear.
     """
-    return [Finding(row.name, row.subject, row.text) for row in failures if row.name in FAILURE_NAMES]
+    return [MonitorProblem(row.name, row.subject, row.text) for row in failures if row.name in FAILURE_NAMES]

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from finality.core.note_collections import Collection, after_days
 from finality.core.notes import Notes
-from finality.features.self_monitoring.problem_grouping import Finding
+from finality.features.self_monitoring.problem_grouping import MonitorProblem
 from finality.options import AlertOptions
 
 __all__ = ["PRESENCES", "Presence", "PresenceClock", "has_receivers", "missing_parts", "sender_of", "stopped"]
@@ -34,7 +34,7 @@ class Presence(msgspec.Struct, frozen=True):
     started: int
     at: int
     is_notifying: bool = False
-    findings: tuple[Finding, ...] = ()
+    findings: tuple[MonitorProblem, ...] = ()
     has_stopped: bool = False
     has_receivers: bool = False
 
@@ -87,14 +87,14 @@ def has_receivers(options: AlertOptions, notes: Notes, now: int) -> bool:
     return bool(options.receivers) or any(row.is_notifying and row.has_receivers for row in running)
 
 
-def stopped(component: str) -> Finding:
+def stopped(component: str) -> MonitorProblem:
     """Build the COMPONENT_STOPPED problem for a component that is not running at the active site."""
-    return Finding("COMPONENT_STOPPED", component, f"{_EFFECTS[component]}; start it, or check its log")
+    return MonitorProblem("COMPONENT_STOPPED", component, f"{_EFFECTS[component]}; start it, or check its log")
 
 
 def missing_parts(
     presences: abc.Collection[Presence], site: str, active: str, sites: abc.Collection[str], now: int
-) -> Iterator[Finding]:
+) -> Iterator[MonitorProblem]:
     """Yield the sites and components that have stopped. A standby or an API counts only if it has run before."""
     for name in sites:
         rows = [row for row in presences if row.site == name]
@@ -106,6 +106,8 @@ def missing_parts(
                 yield stopped("api")
         elif name == active and not alive:
             text = f"the active site {name} is silent, so misses may notify nobody; check it, or fail over to {site}"
-            yield Finding("SITE_SILENT", name, text)
+            yield MonitorProblem("SITE_SILENT", name, text)
         elif site == active and rows and not alive:
-            yield Finding("SITE_SILENT", name, f"the site {name} is silent, so it may be unable to take over; check it")
+            yield MonitorProblem(
+                "SITE_SILENT", name, f"the site {name} is silent, so it may be unable to take over; check it"
+            )

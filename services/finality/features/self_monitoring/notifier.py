@@ -20,7 +20,7 @@ from finality.features.alerts.rate_limited_sender import Senders
 from finality.features.alerts.receiver_delivery import GIVEN_UP_MS, Line, ReceiverHealth
 from finality.features.alerts.receiver_matching import mismatch
 from finality.features.alerts.receivers.factory import kind_of
-from finality.features.self_monitoring.problem_grouping import Finding
+from finality.features.self_monitoring.problem_grouping import MonitorProblem
 from finality.options import AlertOptions
 from finality.runtime.service_log import SERVICE_LOG, ServiceLog
 
@@ -50,7 +50,7 @@ class Notifier:
     def __init__(self, site: str, options: AlertOptions, notes: Notes, clock: Clock, senders: Senders) -> None:
         self._senders = senders
         self.options = options
-        self.current: dict[str, Finding] = {}
+        self.current: dict[str, MonitorProblem] = {}
         self._site = site
         self._notes = notes
         self._clock = clock
@@ -61,7 +61,7 @@ class Notifier:
         # A failing receiver must not make the API unready, so its state goes to a separate log.
         self._log = ServiceLog(SERVICE_LOG.write)
 
-    def update(self, findings: Mapping[str, Finding], is_complete: bool) -> None:
+    def update(self, findings: Mapping[str, MonitorProblem], is_complete: bool) -> None:
         """Open and end system alerts to match the current problems.
 
         If `is_complete` is false, some checks could not run, so an absent problem does not end its alert.

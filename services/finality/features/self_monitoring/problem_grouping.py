@@ -1,7 +1,8 @@
 """Defines the problems that self-monitoring detects, and groups them so that one outage opens one alert.
 
 Unreachable Kafka, stalled certification, held log time and a lost probe share one alert. Each component, receiver and
-source has its own. A disabled receiver and a quarantined voter are reported within a minute.
+source has its own, up to five with the same problem. Any further ones share one more alert. A disabled receiver and a
+quarantined voter are reported within a minute.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ import msgspec
 
 from finality.core.log.ticks import covers
 
-__all__ = ["Finding", "group_findings"]
+__all__ = ["MonitorProblem", "group_findings"]
 
 _MAX_EACH = 5  # alerts of one name; further findings share one more alert
 _WAIT_S = 90
@@ -38,7 +39,7 @@ _BY_SUBJECT = (
 _LATE_REPORTS = ("SOURCE_BEHIND", "COLLECTOR_BEHIND")
 
 
-class Finding(msgspec.Struct, frozen=True):
+class MonitorProblem(msgspec.Struct, frozen=True):
     """A problem that a monitor found.
 
     `name` is the name of the system alert, `subject` is the affected part, and `text` says what to do.
@@ -81,7 +82,7 @@ class Finding(msgspec.Struct, frozen=True):
         return self.name.lower()
 
 
-def _without_explained(findings: list[Finding]) -> list[Finding]:
+def _without_explained(findings: list[MonitorProblem]) -> list[MonitorProblem]:
     """Leave out the stalled stages and the probe that only wait for the end of an outage with an alert of its own."""
     if any(row.group == "component/index" for row in findings):
         findings = [row for row in findings if row.name != "PROBE_LOST"]
@@ -94,12 +95,12 @@ def _without_explained(findings: list[Finding]) -> list[Finding]:
     return [row for row in findings if row.name != "COMPONENT_STALLED" or row.subject not in explained]
 
 
-def group_findings(findings: Iterable[Finding]) -> dict[str, Finding]:
+def group_findings(findings: Iterable[MonitorProblem]) -> dict[str, MonitorProblem]:
     """Group problems by the system alert that they share, and return the problem that best explains each group.
 
     Destinations are limited apart from receivers, oldest first, so that a new failure ends no other alert.
     """
-    groups: dict[str, Finding] = {}
+    groups: dict[str, MonitorProblem] = {}
     counts: Counter[tuple[str, bool]] = Counter()
     for row in sorted(
         _without_explained(list(findings)),
@@ -113,5 +114,5 @@ def group_findings(findings: Iterable[Finding]) -> dict[str, Finding]:
             groups[row.group] = row
         else:
             text = f"more than {_MAX_EACH} parts have this problem. For example, {row.text}"
-            groups.setdefault(row.name.lower(), Finding(row.name, "", text))
+            groups.setdefault(row.name.lower(), MonitorProblem(row.name, "", text))
     return groups

@@ -1,8 +1,8 @@
 """Finds and changes the places where a contract names a series exactly.
 
 A rename leaves these contracts unchanged: those of other tenants, of a Kubernetes resource or with a rollout in
-progress, a pattern that does not match the new name, and the old contract if the new series has its own. The old name
-keeps its settings, in case a host goes on failing under it.
+progress, and those that would become invalid. A selector stays if it is a pattern, or if the new series has a contract
+of its own. The old name keeps its settings, in case a host goes on failing under it.
 """
 
 from __future__ import annotations

@@ -39,9 +39,9 @@ from finality.features.series.records import (
 )
 from finality.features.series.repeating_pauses import check_repetition
 from finality.features.series.settings_lookup import Registry
-from finality.index.member_table import MOST_MEMBERS
+from finality.index.member_table import MAX_MEMBERS
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.series_queries import first_runs_after
 from finality.options import ReceiverOptions
 from finality.settings.scrubbing import scrub
@@ -153,7 +153,7 @@ class Editor:
         if any(one.labels == labels for one in retired):
             return
         new = self._break("retired", labels=dict(labels))
-        known = [dict(one.row.run.member.labels) for one in self._jobs.members(tenant, name, 2 * MOST_MEMBERS)]
+        known = [dict(one.row.run.member.labels) for one in self._jobs.members(tenant, name, 2 * MAX_MEMBERS)]
         _check_member(new, [own for own in known if own and not any(one.applies_to(own) for one in retired)])
         kept = sorted(breaks.members, key=lambda one: (not one.until, one.since))[1 - _MAX_RETIRED_MEMBERS :]
         shown = [{f"member.{new.member}": state} for state in ("active", "retired")]
@@ -204,7 +204,7 @@ class Editor:
             shown = [{f"shared_with.{other}": True for other in tenants} for tenants in (old, new)]
             self._store_series(SHARES, tenant, name, Share(tenant, name, new) if new else None, *shown)
 
-    def excuse(self, run: Run) -> Excuse:
+    def excuse(self, run: StoredRun) -> Excuse:
         """Excuse a run that has missed its contract, or that has failed and waits for an action."""
         self._require_reason()
         if run.is_rerun:

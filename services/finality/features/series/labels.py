@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from finality.core.event import DELAYED, ORDER_LABEL, TRIGGER
 from finality.core.job_key import parse_job_key
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.series_members import is_placeholder_key
 from finality.index.series_queries import latest_real_run_of_contract, latest_real_runs
 
@@ -38,7 +38,7 @@ def recent_labels(
     return [{name: value for name, value in row.run.labels.items() if name not in omitted} for row in rows]
 
 
-def labels_of_run(jobs: IndexReader, run: Run) -> dict[str, str]:
+def labels_of_run(jobs: IndexReader, run: StoredRun) -> dict[str, str]:
     """The labels by which a run is routed. A missed run also has those of the last run before it."""
     if not is_placeholder_key(run.job):
         return run.labels

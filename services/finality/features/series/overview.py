@@ -1,6 +1,6 @@
 """Builds the list of series for the dashboard and the API from the job index, the contracts and the stored settings.
 
-A next run is estimated from four or more runs at regular intervals.
+Without a schedule, `api/http/series_responses.py` estimates the next run from four to eight runs at regular intervals.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from finality.features.series.records import BREAKS, EXCUSES, SETTINGS, SHARES, 
 from finality.features.series.rename_detection import successor_of
 from finality.features.series.settings_lookup import Registry, member_labels, profile_of
 from finality.index.find_series import SeriesQuery
-from finality.index.member_table import MOST_MEMBERS
+from finality.index.member_table import MAX_MEMBERS
 from finality.index.read_index import IndexReader, MemberStatus, SeriesRuns
 from finality.index.runs import LATEST, RunState
 from finality.index.search_text import searchable, tag_of
@@ -110,7 +110,7 @@ class Overview:
 
         A dismissed run gives the state `cancelled`.
         """
-        members = self.jobs.members(tenant, name, 2 * MOST_MEMBERS, partial(self.registry.ending_of, name))
+        members = self.jobs.members(tenant, name, 2 * MAX_MEMBERS, partial(self.registry.ending_of, name))
         for period in self._retired_members(tenant, name):
             members = [one for one in members if not period.applies_to(member_labels(one.row.run))] or members
         for at, (row, state, _) in enumerate(members):
@@ -264,7 +264,7 @@ class Overview:
     def _retired_members(self, tenant: str, name: str) -> list[Break]:
         """Return the retirements of the members that have neither run again nor aged out."""
         periods = [one for one, returned in self.registry.retired_members(tenant, name, self.jobs) if not returned]
-        members = self.jobs.members(tenant, name, 2 * MOST_MEMBERS) if periods else []
+        members = self.jobs.members(tenant, name, 2 * MAX_MEMBERS) if periods else []
         return [one for one in periods if any(one.applies_to(member_labels(member.row.run)) for member in members)]
 
     @cached_property

@@ -2,7 +2,7 @@
 
 The successor belongs to the same tenant, and first ran after the last run of the old series. It started within five
 minutes of the latest missed slot, or within a third of the interval if that is shorter. The names are at least 60%
-similar.
+similar, or one has all the words of the other.
 """
 
 from __future__ import annotations

@@ -21,9 +21,9 @@ from finality.features.series.records import (
     series_id,
 )
 from finality.features.series.repeating_pauses import window_at, windows_between
-from finality.index.member_table import MOST_MEMBERS
+from finality.index.member_table import MAX_MEMBERS
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.series_members import Member, is_placeholder_key
 from finality.index.series_queries import first_runs_after
 from finality.index.tables import changed_ms
@@ -96,7 +96,7 @@ class Registry:
         """Return each retirement of a member whose end is not recorded, with the start of a later run of it or 0."""
         periods = [one for one in self.all_breaks(tenant, name).members if not one.until]
         # With all misses dismissed, each member is represented by its latest run.
-        members = jobs.members(tenant, name, 2 * MOST_MEMBERS, lambda miss: "dismissed") if periods else []
+        members = jobs.members(tenant, name, 2 * MAX_MEMBERS, lambda miss: "dismissed") if periods else []
         rows = [member.row for member in members if not is_placeholder_key(member.row.run.job)]
 
         def returned(period: Break) -> int:
@@ -135,11 +135,11 @@ class Registry:
         is_covered = found is not None and (attempts or 1) <= found.attempts and began <= found.at + _SKEW_MS
         return found if is_covered else None
 
-    def excuse_of(self, run: Run) -> Excuse | None:
+    def excuse_of(self, run: StoredRun) -> Excuse | None:
         """The excuse that covers a run."""
         return self.excuse(run.job, run.judged_attempts, _began_ms(run))
 
-    def dismissal(self, run: Run) -> str:
+    def dismissal(self, run: StoredRun) -> str:
         """Return the excuse, pause or retirement that suppresses a run's alerts, as text, or "" if there is none."""
         if not self.dismissals:
             return ""
@@ -209,12 +209,12 @@ def profile_of(
     return Profile(owner, description, fields.get("runbook", ""), fields.get("severity", ""), tags_of(merged)), merged
 
 
-def member_labels(run: Run) -> Mapping[str, str]:
+def member_labels(run: StoredRun) -> Mapping[str, str]:
     """Return the labels by which a run belongs to a retired member. A missed slot's other labels are only copies."""
     return dict(run.member.labels) if is_placeholder_key(run.job) else run.labels
 
 
-def had_begun(run: Run, excused_ms: int) -> bool:
+def had_begun(run: StoredRun, excused_ms: int) -> bool:
     """Whether an excuse from this time can be about this run, and not about an earlier one with the same key."""
     return _began_ms(run) <= excused_ms + _SKEW_MS
 
@@ -231,7 +231,7 @@ def _excuses_by_series(notes: Notes, now: int) -> dict[tuple[str, str], dict[str
     return found
 
 
-def _began_ms(run: Run) -> int:
+def _began_ms(run: StoredRun) -> int:
     """Return the latest time at which the relevant attempt can have begun.
 
     A wrong clock can put the reported start after the time of its entry.

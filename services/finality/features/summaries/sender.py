@@ -15,7 +15,7 @@ from finality.clock import NS_PER_MS
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.contract_set import ContractSet
 from finality.core.interfaces import Clock
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.notes import Notes
 from finality.features.alerts.rate_limited_sender import Senders
 from finality.features.series.destinations import receiver_for
@@ -96,11 +96,11 @@ class SummarySender:
         for queue in self._queues.values():
             queue.step()
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return how many recipients of each receiver wait for a summary."""
         unsent = self._unsent
         names = [name for name, row in self._options.receivers.items() if row.summary or row.allow]
-        return [Figure("finality_unsent_summaries", unsent[name], (name,)) for name in names]
+        return [MetricSample("finality_unsent_summaries", unsent[name], (name,)) for name in names]
 
     def close(self) -> None:
         """End the computation, and close the channels."""

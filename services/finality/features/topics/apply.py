@@ -85,7 +85,8 @@ def apply_changes(context: Context, active: str, changes: Sequence[Change]) -> l
     `active` is the name of the active site.
     """
     _require_fold_version(context, active, changes)
-    names, sites = Names.of(context.namespace), _sites_of(context)
+    names = Names.of(context.namespace)
+    sites = _sites_of(context)
     notes, away = read_notes(sites, names)
     if active in away:
         raise away[active]
@@ -211,7 +212,8 @@ def _checked(
     context: Context, catalog: Catalog, applied: Applied, topics: dict[str, list[str] | None]
 ) -> tuple[list[str], list[str]]:
     """Return the topics that a new version will read, and any warnings. `catalog` must include that version."""
-    tenant, spec = applied.version.tenant, applied.document and applied.document.spec
+    tenant = applied.version.tenant
+    spec = applied.document and applied.document.spec
     warnings = [
         f"{name} does not respond, so its topics keep the previous version; "
         + ("its validator completes this one" if name in context.sites else "run this command again")
@@ -226,7 +228,8 @@ def _checked(
             f"source {applied.title}: format {spec.format} needs a schema registry; add "
             f"[topics.registries.{spec.registry}] with its url to {context.path}"
         )
-    read, existing = set(), set()
+    read = set()
+    existing = set()
     for cluster, there in topics.items():
         for topic in [name for name in {*(there or ()), *spec.topics} if applied.matches(cluster, name)]:
             spelled = permission_for(context, cluster, topic)
@@ -273,7 +276,8 @@ def with_offsets(
         catalog.sites,
         lambda tenant, cluster, topic: tenant == version.tenant or is_allowed(context, tenant, cluster, topic),
     )
-    applied, clusters = Applied(version, catalog.sites), clusters_of(context)
+    applied = Applied(version, catalog.sites)
+    clusters = clusters_of(context)
     rows = [*catalog.sources.get((version.tenant, version.name), ()), applied]
     starts: dict[str, dict[str, list[int]]] = {}
     for cluster, there in topics.items():

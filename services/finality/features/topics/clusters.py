@@ -26,14 +26,16 @@ def is_allowed(context: Context, tenant: str, cluster: str, topic: str) -> bool:
     """Whether a tenant's Sources may read a topic. Kafka's and Finality's own topics are never allowed."""
     if topic.startswith(("__", f"{context.namespace}.")):
         return False
-    wanted, allow = permission_for(context, cluster, topic), context.topics.allow
+    wanted = permission_for(context, cluster, topic)
+    allow = context.topics.allow
     patterns = (*allow.get(tenant, ()), *allow.get("*", ()))
     return any((":" in pattern) == (":" in wanted) and fnmatchcase(wanted, pattern) for pattern in patterns)
 
 
 def is_pattern_allowed(context: Context, tenant: str, cluster: str, pattern: str) -> bool:
     """Whether one entry of the allow-list certainly covers every topic that a pattern can match."""
-    wanted, allow = permission_for(context, cluster, pattern), context.topics.allow
+    wanted = permission_for(context, cluster, pattern)
+    allow = context.topics.allow
     return any(
         entry == wanted or ("[" not in entry + wanted and "?" not in entry and fnmatchcase(wanted, entry))
         for entry in (*allow.get(tenant, ()), *allow.get("*", ()))

@@ -62,7 +62,8 @@ class ExistingTopics:
 
     def tenants_of(self, topic_id: str) -> set[str]:
         """The tenants whose Sources have ever named one of these topics, and that may read it."""
-        topic, sources = self._topics[topic_id], self._catalog.sources.items()
+        topic = self._topics[topic_id]
+        sources = self._catalog.sources.items()
         return {key[0] for key, rows in sources if any(row.names(topic.cluster, topic.name) for row in rows)}
 
     def replay(self, letters: Iterable[Letter], again: bool) -> list[Sent]:
@@ -70,14 +71,16 @@ class ExistingTopics:
 
         Finality never writes to the existing topic. Raises `DependencyError`.
         """
-        site, switch = self._site, FoldSwitch(self._site)
+        site = self._site
+        switch = FoldSwitch(self._site)
         fold = read_control(site.kafka, site.names).fold
         mapper = Mapper(site.context, lambda: 2 if fold >= 3 and not switch.is_done() else fold)
         records = {name: SourceRecords(row, self.names) for name, row in clusters_of(site.context).items()}
 
         def events_of(origin: SourceOffset, kept: Record | None) -> Sequence[Record]:
             topic = self._topics[origin.topic_id]
-            record, owner = records[topic.cluster].find(origin) or kept, self._catalog.owner(topic.cluster, topic.name)
+            record = records[topic.cluster].find(origin) or kept
+            owner = self._catalog.owner(topic.cluster, topic.name)
             if owner is None:
                 raise Rejected("NO_SOURCE", f"no Source reads topic {topic.name}; apply one")
             events = mapper.map(owner, record, topic.name).events if record is not None else None
@@ -95,7 +98,8 @@ class ExistingTopics:
         """Record the offsets that retention deleted before ingest read them, as `site.close_gap` does."""
         site = self._site
         control = read_control(site.kafka, site.names)
-        resume, gaps = Resume(site, control), []
+        resume = Resume(site, control)
+        gaps = []
         is_only = control.last[0] == 1  # The topics of a standby are not read before the first failover.
         for topic_id, topic in self._topics.items():
             if topic.name != name or (is_only and topic.cluster != site.name and topic.cluster in site.context.sites):

@@ -71,7 +71,7 @@ class LagInExistingTopics:
         for scope, reason in found.items():
             if reason not in ("", NOT_KNOWN_YET):
                 text = f"deadlines and schedules wait for the jobs of {scope}: {reason}"
-                SERVICE_LOG.begins("source_behind", text, scope, calm_s=10.0)
+                SERVICE_LOG.begins("source_behind", text, scope, quiet_period_s=10.0)
         return list(found)
 
     def close(self) -> None:
@@ -94,7 +94,7 @@ class LagInExistingTopics:
                 self._close_unused(self._watches.values())
             except FinalityError as error:  # The last known Sources stay watched.
                 self._trouble = f"the Sources cannot be read: {error}"
-                SERVICE_LOG.begins("sources_unread", self._trouble, calm_s=30.0)
+                SERVICE_LOG.begins("sources_unread", self._trouble, quiet_period_s=30.0)
         self._close_unused(())
         followed.close()
 
@@ -103,7 +103,8 @@ class LagInExistingTopics:
             self._made.pop(key).close()
 
     def _needed(self) -> dict[str, KafkaLagWatch]:
-        site, current = self._site, self._catalog.current()
+        site = self._site
+        current = self._catalog.current()
         clusters = [name for name in clusters_of(site.context) if any(row.reads_from(name) for row in current)]
         if not clusters:
             return {}

@@ -48,7 +48,8 @@ def decoded_record(
     if len(record.value or b"") > MAX_ENCODED_BYTES:
         raise Rejected("TOO_LARGE", f"the record has more than {MAX_ENCODED_BYTES} bytes")
     headers = dict(record.headers)
-    value, id_header = record.value, headers.get("__value_schema_id")
+    value = record.value
+    id_header = headers.get("__value_schema_id")
     decoded = None
     if value is not None and (value or id_header):
         decoded = decoder.decode(form, value, id_header, topic and f"{topic}-value")

@@ -39,14 +39,16 @@ def complete_versions(context: Context, site: str) -> None:
 
     Raises `DependencyError`, or `UsageError` if this user may not describe a topic of one of the Sources.
     """
-    settings, names = KafkaSettings.of(context.site(site).kafka), Names.of(context.namespace)
+    settings = KafkaSettings.of(context.site(site).kafka)
+    names = Names.of(context.namespace)
     own = {site: settings}
     notes, _ = read_notes(own, names)
     for ident, version in incomplete_versions(notes, site, time.time_ns()).items():
         catalog = catalog_of(notes, context.sites, time.time_ns())
         require_idle(catalog.pending)
         require_visible(settings, site, Applied(version, catalog.sites))
-        guard, began = f"{version.tenant}/{version.name}/{token_hex(8)}", time.monotonic()
+        guard = f"{version.tenant}/{version.name}/{token_hex(8)}"
+        began = time.monotonic()
         pending = replace(version, is_pending=True, document=None, starts={}, unreached=())
         VERSIONS.put(notes, guard, pending, time.time_ns(), share=None)
         try:

@@ -13,7 +13,7 @@ from time import monotonic
 
 from finality.core.errors import Rejected, Retry
 from finality.core.interfaces import Log, RawRecord, SourcePartition
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.features.topics.catalog_follower import FollowedCatalog
 from finality.features.topics.clusters import is_allowed, is_read
 from finality.features.topics.mapper import Mapper
@@ -47,10 +47,15 @@ class MappingReader:
         counts: Counter[tuple[str, str, str]],
         log: Log,
     ) -> None:
-        self._context, self._cluster = context, cluster
-        self._reader, self._followed, self._mapper, self._topics = reader, followed, mapper, topics
+        self._context = context
+        self._cluster = cluster
+        self._reader = reader
+        self._followed = followed
+        self._mapper = mapper
+        self._topics = topics
         self._is_allowed = lru_cache(10_000)(partial(is_allowed, context))
-        self._counts, self._log = counts, log
+        self._counts = counts
+        self._log = log
         self._results: dict[tuple[SourcePartition, int], tuple[Applied | None, Mapped | Rejected]] = {}
         self._paused: dict[SourcePartition, float] = {}
         self._troubled: set[SourcePartition] = set()
@@ -136,10 +141,10 @@ class MappingReader:
         """Release all partitions and subscribe again."""
         self._reader.rejoin()
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return a metric for each paused topic."""
         topics = sorted({place.topic for place in tuple(self._troubled)})
-        return [Figure("finality_topic_paused", 1, (self._cluster, topic)) for topic in topics]
+        return [MetricSample("finality_topic_paused", 1, (self._cluster, topic)) for topic in topics]
 
     def _subscribe(self, catalog: Catalog) -> None:
         self._looked_at = monotonic()
@@ -148,16 +153,18 @@ class MappingReader:
         has_sources = any(row.reads_from(self._cluster) for row in catalog.current())
         topics = self._topics() if has_sources else []
         self._reader.want([topic for topic in topics if is_read(self._context, catalog, self._cluster, topic)])
-        self._listed_at, self._listed_for = self._looked_at, catalog
+        self._listed_at = self._looked_at
+        self._listed_for = catalog
         for row in catalog.current():
             for topic in row.document.spec.topics if row.document and row.reads_from(self._cluster) else ():
                 if not is_allowed(self._context, row.version.tenant, self._cluster, topic):
                     text = f"source {row.title} may not read topic {topic}; add it to topics.allow and restart ingest"
-                    self._log.begins("topic_not_allowed", text, topic, calm_s=3 * _LIST_S)
+                    self._log.begins("topic_not_allowed", text, topic, quiet_period_s=3 * _LIST_S)
 
     def _prepare(self, catalog: Catalog, raw: RawRecord, stopped: set[SourcePartition]) -> bool:
         """Map a record. Returns False, and pauses its partition, if that must wait."""
-        place, record = raw.place, raw.record
+        place = raw.place
+        record = raw.record
         applied = catalog.version_at(self._cluster, place, record.offset)
         result: Mapped | Rejected = NOTHING
         try:

@@ -50,7 +50,8 @@ class Resume:
     @cached_property
     def _marks(self) -> list[Marks]:
         """For each input partition, the source offsets that had been accepted at the time of the forced failover."""
-        site, found = self._site, []
+        site = self._site
+        found = []
         for number in range(site.genesis.partitions) if self._epoch > 1 else ():
             with closing(KafkaPartition(site.kafka, site.names.topic("log"), number)) as log:
                 try:

@@ -62,7 +62,8 @@ def _newest(context: Context, topic: str, cluster: str) -> list[Record]:
         raise UsageError(f"--cluster {cluster!r} is not in {context.path}{nearest(cluster, clusters)}")
     settings = clusters[cluster] if cluster else leading_site(context).kafka
     try:
-        starts, ends = start_offsets(settings, topic), end_offsets(settings, topic, isolation="read_committed")
+        starts = start_offsets(settings, topic)
+        ends = end_offsets(settings, topic, isolation="read_committed")
     except TopicAbsent:
         raise UsageError(f"topic {topic} does not exist at {settings.servers}; check its name or --cluster") from None
     filled = [number for number in sorted(ends) if starts[number] < ends[number]][:_PARTITIONS]

@@ -14,7 +14,7 @@ from functools import partial
 from finality.clock import SystemClock
 from finality.core.errors import Disposition, Fenced, FinalityError
 from finality.core.interfaces import NoStepHook
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.features.topics.catalog_follower import FollowedCatalog
 from finality.features.topics.clusters import clusters_of
 from finality.features.topics.mapper import Mapper
@@ -35,7 +35,7 @@ __all__ = ["WithExistingTopics"]
 
 _IDLE_S = 1.0
 _RESTART_S = 10.0
-_CALM_S = 30.0
+_QUIET_PERIOD_S = 30.0
 _CLOSE_S = 10.0
 
 
@@ -60,11 +60,13 @@ class WithExistingTopics:
         """One step of ordinary ingest."""
         return self._ingest.step()
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The metrics of ordinary ingest and of all clusters."""
         counts = sum((Counter(dict(row.counts)) for row in self._clusters), Counter[tuple[str, str, str]]())
-        found = [Figure("finality_topic_records_total", count, labels) for labels, count in sorted(counts.items())]
-        return [*self._ingest.figures(), *found, *(figure for row in self._clusters for figure in row.figures())]
+        found = [
+            MetricSample("finality_topic_records_total", count, labels) for labels, count in sorted(counts.items())
+        ]
+        return [*self._ingest.metrics(), *found, *(sample for row in self._clusters for sample in row.metrics())]
 
     def close(self) -> None:
         """Stop the threads, which leave their groups, and close ordinary ingest."""
@@ -81,24 +83,27 @@ class _Cluster:
     def __init__(self, site: OpenSite, name: str, stop: Stop) -> None:
         self.name = name
         self.counts: Counter[tuple[str, str, str]] = Counter()
-        self._site, self._stop = site, stop
+        self._site = site
+        self._stop = stop
         self._settings = clusters_of(site.context)[name]
         self._reader: MappingReader | None = None
         self._followed: FollowedCatalog | None = None
         self._schemas = SchemaWatch(site.context.topics.registries)
-        self._failed_at = -_CALM_S
+        self._failed_at = -_QUIET_PERIOD_S
         self._log = SERVICE_LOG.routed()
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         reader = self._reader
-        is_failing = time.monotonic() - self._failed_at < _CALM_S
-        found = [Figure("finality_topic_cluster_failing", is_failing, (self.name,))]
+        is_failing = time.monotonic() - self._failed_at < _QUIET_PERIOD_S
+        found = [MetricSample("finality_topic_cluster_failing", is_failing, (self.name,))]
         for place, lag in reader.unread().items() if reader else ():
-            found.append(Figure("finality_topic_lag_records", lag, (self.name, place.topic, str(place.partition))))
+            found.append(
+                MetricSample("finality_topic_lag_records", lag, (self.name, place.topic, str(place.partition)))
+            )
         if reader and self._followed:
             for labels, count in self._schemas.breaks(self._followed.catalog.current()).items():
-                found.append(Figure("finality_topic_schema_breaks", count, (self.name, *labels)))
-        return found + (reader.figures() if reader else [])
+                found.append(MetricSample("finality_topic_schema_breaks", count, (self.name, *labels)))
+        return found + (reader.metrics() if reader else [])
 
     def run(self) -> None:
         SERVICE_LOG.route(self._log)  # A problem at a former site must not make the whole process unready.
@@ -113,7 +118,8 @@ class _Cluster:
                 self._sleep(_IDLE_S if is_passing else _RESTART_S)
 
     def _read(self) -> None:
-        site, context = self._site, self._site.context
+        site = self._site
+        context = self._site.context
         sites = dict.fromkeys(name for name in (site.name, self.name) if name in context.sites)
         with ExitStack() as opened:
             followed = opened.enter_context(closing(FollowedCatalog(context, sites)))
@@ -129,7 +135,8 @@ class _Cluster:
         return read_control(site.kafka, site.names).active == site.home
 
     def _ingest_of(self, followed: FollowedCatalog, opened: ExitStack) -> Ingest:
-        site, switch = self._site, FoldSwitch(self._site)
+        site = self._site
+        switch = FoldSwitch(self._site)
         resume = Resume(site, read_control(site.kafka, site.names))
         roles = roles_of(site, stands_by=False)
         opened.callback(roles.close)
@@ -161,7 +168,8 @@ class _Cluster:
             log=SERVICE_LOG,
             records=reader,
         )
-        self._reader, self._followed = reader, followed
+        self._reader = reader
+        self._followed = followed
         opened.callback(ingest.close)
         opened.callback(setattr, self, "_reader", None)
         return ingest
@@ -181,7 +189,7 @@ class _Cluster:
         self._failed_at = time.monotonic()
         reason = str(error) if isinstance(error, FinalityError) else f"unexpected {type(error).__name__}: {error}"
         text = f"the existing topics at {self.name} cannot be read: {reason}"
-        SERVICE_LOG.begins("topics_unread", text, self.name, calm_s=_CALM_S, cluster=self.name)
+        SERVICE_LOG.begins("topics_unread", text, self.name, quiet_period_s=_QUIET_PERIOD_S, cluster=self.name)
 
     def _sleep(self, seconds: float) -> None:
         until = time.monotonic() + seconds

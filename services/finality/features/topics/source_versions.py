@@ -73,7 +73,8 @@ class Applied:
     def __init__(self, version: Version, sites: frozenset[str], allows: Permission | None = None) -> None:
         self.version = version
         self.title = f"{version.tenant}/{version.name}"
-        self._sites, self._allows = sites, allows
+        self._sites = sites
+        self._allows = allows
 
     @cached_property
     def document(self) -> SourceDocument | None:

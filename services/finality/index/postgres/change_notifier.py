@@ -58,7 +58,9 @@ class _Written:
     """
 
     def __init__(self, base: Database, history: str, numbers: dict[int, int]) -> None:
-        self._base, self._history, self._numbers = base, history, numbers
+        self._base = base
+        self._history = history
+        self._numbers = numbers
         self._advanced = self._checked = time.monotonic()
         self.rows = 0
 

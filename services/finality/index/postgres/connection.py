@@ -10,7 +10,6 @@ import re
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from itertools import islice
 from typing import Any
 
 import psycopg
@@ -22,9 +21,8 @@ from psycopg.sql import Identifier, Literal
 from psycopg.types.numeric import Int8Dumper, IntLoader
 
 from finality.core.errors import Retry
-from finality.index.database import Candidates, IndexUnusable, Rows, Texts
+from finality.index.database import UNAVAILABLE, Candidates, IndexUnusable, Rows, Texts
 from finality.index.postgres.dialect import escape, translate, unescape
-from finality.index.postgres.shared_index import UNAVAILABLE
 from finality.runtime.telemetry.health import made_progress
 
 __all__ = ["SEARCHED", "TAGS", "Connection"]
@@ -55,15 +53,15 @@ class _TextLoader(Loader):
 class _Session(psycopg.Connection[Any]):
     """A connection that gives up on a silent server. `local_settings` is the SQL for a transaction behind a pooler."""
 
-    patience_s = _WRITE_S
+    timeout_s = _WRITE_S
     local_settings = b""
 
     def wait(self, gen: Any, *args: Any, **named: Any) -> Any:
         try:
-            return super().wait(gen, *args, **(named | {"timeout": self.patience_s}))
+            return super().wait(gen, *args, **(named | {"timeout": self.timeout_s}))
         except psycopg.errors._WaitTimeout:
             self.pgconn.finish()
-            raise psycopg.OperationalError(f"the server did not respond within {self.patience_s:g} s") from None
+            raise psycopg.OperationalError(f"the server did not respond within {self.timeout_s:g} s") from None
 
 
 class Connection:
@@ -199,7 +197,7 @@ class Connection:
             raise TimeoutError
         try:
             session = self._session = self._session or self._open()
-            session.patience_s = left + _SLACK_S
+            session.timeout_s = left + _SLACK_S
             yield session
         except psycopg.Error as error:
             self.close()
@@ -211,7 +209,7 @@ class Connection:
     def _open(self) -> _Session:
         options: dict[str, Any] = _DEFAULTS | conninfo_to_dict(self._url) | {"client_encoding": "UTF8"}
         session = _Session.connect(autocommit=True, cursor_factory=psycopg.RawCursor, **options)
-        session.patience_s = _SLACK_S + 3
+        session.timeout_s = _SLACK_S + 3
         # A pooler makes up the process ID that it gives to a client for cancelling its queries.
         if session.execute("select pg_backend_pid()").fetchone() == (session.info.backend_pid,):
             session.execute(self._set("session"))
@@ -234,7 +232,7 @@ class Connection:
 
     def _roll_back(self) -> None:
         if (session := self._session) is not None:
-            session.patience_s = _SLACK_S
+            session.timeout_s = _SLACK_S
             try:
                 session.rollback()
             except psycopg.Error:
@@ -252,9 +250,6 @@ class _Fetched:
 
     def fetchone(self) -> Any:
         return next(self._rows, None)
-
-    def fetchmany(self, size: int, /) -> list[Any]:
-        return list(islice(self._rows, size))
 
     def fetchall(self) -> list[Any]:
         return list(self._rows)

@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import partial
 
 from finality.core.errors import DependencyError, IntegrityFault, Retry
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.results.job_table import Checkpoint, encode_checkpoint
 from finality.index.catch_up_status import Backlog
 from finality.index.contract_version_cache import SplitLabels
@@ -109,7 +109,8 @@ class Indexer:
         self._backlog = Backlog()
         self._is_prepared = False
         self._balance_at = self._prune_at = 0.0
-        self._rows, self._behind = 0, -1
+        self._rows = 0
+        self._behind = -1
         publish_work(lambda: self._follower.work() if self._follower is not None else [])
 
     def step(self) -> int:
@@ -129,12 +130,12 @@ class Indexer:
         """Why its partitions are not current, or "". An indexer without partitions is a ready spare."""
         return self._backlog.reason if self._leases.owned else ""
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The metrics of its partitions."""
         return [
-            Figure("finality_indexer_partitions", len(self._leases.owned) if self._is_prepared else 0),
-            Figure("finality_indexer_rows_total", self._rows),
-            Figure("finality_indexer_lag_records", self._behind),
+            MetricSample("finality_indexer_partitions", len(self._leases.owned) if self._is_prepared else 0),
+            MetricSample("finality_indexer_rows_total", self._rows),
+            MetricSample("finality_indexer_lag_records", self._behind),
         ]
 
     def close(self) -> None:
@@ -150,7 +151,9 @@ class Indexer:
             self._base.fence = lambda: None
             prepare_schema(self._base, log_identity(self._site))
             self._leases.resume()
-            self._base.fence, self._is_prepared, self._balance_at = self._leases.fence, True, 0.0
+            self._base.fence = self._leases.fence
+            self._is_prepared = True
+            self._balance_at = 0.0
         if time.monotonic() >= self._balance_at:
             self._balance()
         if not self._leases.owned:

@@ -12,9 +12,7 @@ from finality.index.follow_log import LogFollower, Other, Tell
 from finality.settings import Context
 from finality.site.open_site import OpenSite
 
-__all__ = ["UNAVAILABLE", "SharedIndex"]
-
-UNAVAILABLE = "the job index in PostgreSQL is unavailable, but events are still accepted"
+__all__ = ["SharedIndex"]
 
 
 class SharedIndex(NamedTuple):

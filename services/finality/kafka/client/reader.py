@@ -51,8 +51,8 @@ CONSUMER: dict[str, object] = {
 LASTING: dict[str, object] = {"fetch.wait.max.ms": 1_000}  # A record ends this wait, but a seek does not.
 _OUT_OF_RANGE = (KafkaError._AUTO_OFFSET_RESET, KafkaError.OFFSET_OUT_OF_RANGE, KafkaError._LOG_TRUNCATION)
 _DIAGNOSE_S = 5.0
-_FIRST_PATIENCE_NS = 20 * 10**9
-_LONGEST_PATIENCE_NS = 640 * 10**9
+_FIRST_TIMEOUT_NS = 20 * 10**9
+_LONGEST_TIMEOUT_NS = 640 * 10**9
 
 
 def record_of(message: Message, partition: int, offset: int) -> Record:
@@ -297,11 +297,11 @@ class _StallCheck:
             if end.offset <= position:
                 self._waiting.pop(partition, None)
             elif waiting is None or waiting[0] != position:
-                self._waiting[partition] = (position, end.fetched_at, _FIRST_PATIENCE_NS)
+                self._waiting[partition] = (position, end.fetched_at, _FIRST_TIMEOUT_NS)
             elif end.fetched_at - waiting[1] >= waiting[2]:
                 patience = waiting[2]
                 if skipped(partition) < end.offset:
-                    patience = min(2 * patience, _LONGEST_PATIENCE_NS)
+                    patience = min(2 * patience, _LONGEST_TIMEOUT_NS)
                     is_stalled = True
                 self._waiting[partition] = (position, end.fetched_at, patience)
         return is_stalled

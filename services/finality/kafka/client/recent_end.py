@@ -18,7 +18,7 @@ __all__ = ["RECENT_NS", "recent_end"]
 
 RECENT_NS = 600_000_000  # When a request is this old, the readers are ready to use the next one.
 _ISOLATION = "read_uncommitted"
-_PATIENCE_S = 1.0
+_TIMEOUT_S = 1.0
 
 
 def recent_end(settings: KafkaSettings, topic: str, timeout_s: float) -> int:
@@ -32,7 +32,7 @@ def recent_end(settings: KafkaSettings, topic: str, timeout_s: float) -> int:
     found = rounds.take([place], monotonic_ns() - RECENT_NS, True, partial(request_ends, admin, _ISOLATION))
     assert found is not None
     with suppress(KafkaException, TimeoutError):
-        end = int(found.answers[place].result(_PATIENCE_S + settings.round_trip.allowance_s()).offset)
+        end = int(found.answers[place].result(_TIMEOUT_S + settings.round_trip.allowance_s()).offset)
         if end >= 0:
             return end
     rounds.leave([place])

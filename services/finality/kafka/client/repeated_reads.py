@@ -14,7 +14,7 @@ from finality.kafka.client.shared_fetch import Subscription
 __all__ = ["RepeatedReads"]
 
 _BATCH = 1_000
-_PATIENCE_S = 2.0
+_TIMEOUT_S = 2.0
 
 
 class RepeatedReads:
@@ -44,14 +44,14 @@ class RepeatedReads:
     def _shared_records(self, end: int) -> list[Record] | None:
         """Return the next records up to `end` from the shared consumer, or None if it does not deliver them."""
         records: list[Record] = []
-        deadline = monotonic() + _PATIENCE_S + self._settings.round_trip.allowance_s()
+        deadline = monotonic() + _TIMEOUT_S + self._settings.round_trip.allowance_s()
         while self._next < end:
             if not self._subscription.is_active:
                 return None
             if monotonic() > deadline:
                 self._subscription.leave(is_stuck=True)
                 return None
-            for message in self._subscription.take(_BATCH, _PATIENCE_S / 4):
+            for message in self._subscription.take(_BATCH, _TIMEOUT_S / 4):
                 records.append(record_of(message, 0, message.offset() or 0))
                 self._next = records[-1].offset + 1
         return records

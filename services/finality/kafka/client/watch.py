@@ -50,7 +50,7 @@ _ENDS_EVERY_NS = 1_000_000_000
 _EARLY_NS = 400_000_000  # From this long before its own request is due, a watch uses the requests of others.
 _HURRY_NS = 100_000_000
 _IDS_EVERY_NS = 2_000_000_000
-_PATIENCE_NS = 2_000_000_000
+_TIMEOUT_NS = 2_000_000_000
 _ALONE_NS = 30_000_000_000
 _NO_ID = "A" * 22  # sixteen bytes of zero
 _ENDS_REQUEST_S = 1.0  # short, because one dead leader delays the response for all partitions
@@ -102,7 +102,7 @@ def ask_offsets(
     """
     wanted = list(partitions)
     deadline = monotonic() + _extended(admin, timeout_s)
-    patience = monotonic() + _PATIENCE_NS / 1e9
+    patience = monotonic() + _TIMEOUT_NS / 1e9
     while True:
         futures = list_offsets(admin, topic, wanted, edge, isolation, min(timeout_s, _TRY_S))
         wait_s = _extended(admin, timeout_s) + 1
@@ -148,7 +148,7 @@ def _describe_topics(admin: AdminClient, topics: Sequence[str], timeout_s: float
 
 def describe_patiently(admin: AdminClient, topic: str, where: str, timeout_s: float) -> tuple[str, int]:
     """Return a topic's ID and partition count. Raises `TopicAbsent` if it is reported missing for two seconds."""
-    patience = monotonic() + _PATIENCE_NS / 1e9
+    patience = monotonic() + _TIMEOUT_NS / 1e9
     while True:
         try:
             return topic_ids(ask(describe_topic(admin, topic, timeout_s), where, _extended(admin, timeout_s) + 1))

@@ -22,7 +22,7 @@ from finality.kafka.snapshots_topic import write_snapshot
 
 __all__ = ["Refill"]
 
-_PATIENCE_S = 60.0
+_TIMEOUT_S = 60.0
 _BATCH_BYTES = 16 * 2**20
 _BATCH_RECORDS = 10_000
 
@@ -37,8 +37,8 @@ class Refill:
 
     def create_topics(self, partitions: int, sources: Iterable[str]) -> None:
         """Create the topics that are missing."""
-        plans = topics(self.names, partitions, copies_of(self._admin, self.settings, _PATIENCE_S), sources)
-        create_missing(self._admin, KafkaSite(self.settings, self.names), plans, _PATIENCE_S)
+        plans = topics(self.names, partitions, copies_of(self._admin, self.settings, _TIMEOUT_S), sources)
+        create_missing(self._admin, KafkaSite(self.settings, self.names), plans, _TIMEOUT_S)
 
     def require_unused(self, control: Sequence[Record]) -> None:
         """Raise `UsageError` unless the control topic is empty, or holds only the start of these records."""
@@ -67,7 +67,7 @@ class Refill:
                 raise IntegrityFault("SITE_IN_USE", f"{where} holds other records; delete the topics and start again")
         self._write(kind, topic, partition, wanted)
         if seeds:
-            delete_before(self.settings, topic, partition, first, _PATIENCE_S)
+            delete_before(self.settings, topic, partition, first, _TIMEOUT_S)
         return len(seeds)
 
     def write_state(self, partition: int, marker: CommitRecord, snapshot: Snapshot) -> None:
@@ -98,7 +98,7 @@ class Refill:
             self._flush(appender, topic)
 
     def _flush(self, appender: KafkaAppender, topic: str) -> None:
-        unanswered = appender.flush(_PATIENCE_S)
+        unanswered = appender.flush(_TIMEOUT_S)
         error = next((report.error for report in appender.poll() if report.error), "")
         if unanswered or error:
             raise DependencyError(

@@ -55,7 +55,7 @@ __all__ = ["Seeder", "Side"]
 OpenState = Callable[[int, Callable[[Held], None]], KafkaTransactionSink]
 _KINDS = ("input", "log")
 _RIGHTS = {"input": ("READ", "WRITE", "DELETE"), "log": ("READ", "WRITE", "DELETE"), "state": ("READ", "WRITE")}
-_PATIENCE_S = 30.0
+_TIMEOUT_S = 30.0
 _LOOK_S = 1.0
 _WRITE_S = 600.0  # a state may have millions of items
 _BATCH_RECORDS = 5_000
@@ -242,7 +242,7 @@ class Seeder:
         require_rights(self._target.settings, {self._target.names.topic(kind): _RIGHTS[kind] for kind in _RIGHTS})
         self._require_peace(partition)
         with closing(self._open_state(partition, lambda held: None)) as sink:
-            if _await_place(sink, partition, _PATIENCE_S * 2):
+            if _await_place(sink, partition, _TIMEOUT_S * 2):
                 return 0
             probe.at("seed.input", partition)
             offset = self._plant("input", partition, marker.offset, marker.position)
@@ -314,12 +314,12 @@ class Seeder:
                 raise IntegrityFault(
                     "SITE_IN_USE", f"{where} is being filled by another process and was left unchanged"
                 )
-            delete_before(target.settings, topic, partition, 1, _PATIENCE_S)
+            delete_before(target.settings, topic, partition, 1, _TIMEOUT_S)
 
 
-def _await_place(sink: KafkaTransactionSink, partition: int, patience_s: float) -> int:
+def _await_place(sink: KafkaTransactionSink, partition: int, timeout_s: float) -> int:
     """Wait for the sink's next report, and return the position in it. Raises `Retry` after the first failure."""
-    deadline = monotonic() + patience_s
+    deadline = monotonic() + timeout_s
     while monotonic() < deadline:
         reports = sink.poll()
         if reports:
@@ -342,10 +342,10 @@ def _seeds(partition: int, end: int) -> list[Record]:
 
 
 def _append(settings: KafkaSettings, kind: str, topic: str, records: Iterable[Record]) -> None:
-    with closing(KafkaAppender(settings, topic, max_bytes=copy_limit(kind), message_timeout_s=_PATIENCE_S)) as appender:
+    with closing(KafkaAppender(settings, topic, max_bytes=copy_limit(kind), message_timeout_s=_TIMEOUT_S)) as appender:
         for record in records:
             appender.append(record.partition, record.key, record.value, record.headers, record.timestamp)
-        left = appender.flush(_PATIENCE_S)
+        left = appender.flush(_TIMEOUT_S)
         errors = sorted({report.error for report in appender.poll() if report.error})
     if left or errors:
         why = ", ".join(errors) or "no response"

@@ -75,7 +75,7 @@ KEEPING = ("cleanup.policy", "max.message.bytes", "message.timestamp.type", "ret
 # second is the name from before 3.6, and applies until 4.0 if the first has its default (KIP-937).
 _AGES = ("message.timestamp.before.max.ms", "message.timestamp.difference.max.ms")
 _AGE_MS = 3650 * _DAY_MS
-_MOST_MS = "9223372036854775807"
+_MAX_MS = "9223372036854775807"
 CLUSTERS_OWN = -1  # the cluster's default replication factor (KIP-464, brokers since 2.4)
 
 
@@ -204,8 +204,8 @@ def compare(plan: TopicPlan, partitions: int, replication: int, config: Mapping[
         if value is not None and not _fits(name, value, wanted):
             found.append(Difference(plan.name, name, value, wanted))
     for name in _AGES:
-        if int(config.get(name, _MOST_MS)) < _AGE_MS:
-            found.append(Difference(plan.name, name, config[name], _MOST_MS))
+        if int(config.get(name, _MAX_MS)) < _AGE_MS:
+            found.append(Difference(plan.name, name, config[name], _MAX_MS))
     return found
 
 

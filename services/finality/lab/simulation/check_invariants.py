@@ -35,7 +35,15 @@ from finality.lab.simulation.simulated_site import PARTITIONS, PROCESSES, Place,
 from finality.lab.simulation.takeover import accepted_input, check_passed_on
 from finality.lab.simulation.workload import Work
 from finality.sources.canonical_parsing.strip_new_fields import older_record
-from finality.verify import Finding, LogReport, check_log, check_outcomes, check_sent, compare_sequences, said_of_jobs
+from finality.verify import (
+    CheckFailure,
+    LogReport,
+    check_log,
+    check_outcomes,
+    check_sent,
+    compare_sequences,
+    said_of_jobs,
+)
 from finality.verify.check_input import taken
 from finality.workers.reconciler import Reconciler
 
@@ -96,11 +104,11 @@ class Said:
         )
 
 
-def judge(site: SimulatedSite, work: Work) -> list[Finding]:
+def judge(site: SimulatedSite, work: Work) -> list[CheckFailure]:
     """Run all checks, and return their findings."""
     leading = site.leading
     topics = leading.cluster.topics
-    findings: list[Finding] = []
+    findings: list[CheckFailure] = []
     said: dict[str, tuple[str, str]] = {}
     for partition in range(PARTITIONS):
         inputs = topics["input"][partition].records
@@ -111,7 +119,9 @@ def judge(site: SimulatedSite, work: Work) -> list[Finding]:
         findings += _check_authors(site, partition) + _check_derived(leading, partition, report.attested)
         # Copied records may arrive after the site became active.
         late = _RACES | ({"NOT_ACTIVE"} if site.takeover else set())
-        findings += [Finding("REFUSED", f"partition {partition}", reason) for reason in report.ignored.keys() - late]
+        findings += [
+            CheckFailure("REFUSED", f"partition {partition}", reason) for reason in report.ignored.keys() - late
+        ]
         said |= said_of_jobs(row.entry for row in report.attested)
         check_other = check_passed_on if site.takeover else _check_copy
         findings += check_other(site, partition, report)
@@ -129,9 +139,9 @@ def judge(site: SimulatedSite, work: Work) -> list[Finding]:
     for reason, number in dropped.items():
         site.world.steps[f"source.{reason}"] = number
     findings += _check_jobs(site, work, said) + [finding for check in work.checks for finding in check()]
-    findings += [Finding("STOPPED", reason) for reason in site.stops]
+    findings += [CheckFailure("STOPPED", reason) for reason in site.stops]
     begun = {step.removeprefix("begin.") for step in site.world.steps if step.startswith("begin.")}
-    findings += [Finding("STATE_UNUSABLE", reason) for reason in sorted(begun - {"STATE", "NO_FLUSH"})]
+    findings += [CheckFailure("STATE_UNUSABLE", reason) for reason in sorted(begun - {"STATE", "NO_FLUSH"})]
     return findings + _check_quarantine(site)
 
 
@@ -142,11 +152,13 @@ def _count(site: SimulatedSite, report: LogReport) -> None:
             site.world.steps[f"{log}.{reason}"] = number
 
 
-def judge_cut(site: SimulatedSite) -> list[Finding]:
+def judge_cut(site: SimulatedSite) -> list[CheckFailure]:
     """Check that every reader stopped with LOG_SHRUNK after the log lost records that it had read (L7)."""
     stopped = {reason.partition(":")[0] for reason in site.stops if "LOG_SHRUNK" in reason}
     readers = [name for name in site.names if name[0] in "rpc"]
-    return [Finding("GOES_ON", name, "though the log lost what it had read") for name in readers if name not in stopped]
+    return [
+        CheckFailure("GOES_ON", name, "though the log lost what it had read") for name in readers if name not in stopped
+    ]
 
 
 def _events(site: SimulatedSite, place: Partition) -> Iterator[tuple[Coordinate, bytes]]:
@@ -173,7 +185,7 @@ def _lost(site: SimulatedSite) -> Iterator[tuple[Partition, Record]]:
                 yield partition, record
 
 
-def _check_jobs(site: SimulatedSite, work: Work, said: dict[str, tuple[str, str]]) -> list[Finding]:
+def _check_jobs(site: SimulatedSite, work: Work, said: dict[str, tuple[str, str]]) -> list[CheckFailure]:
     """Check that every job has its expected outcome, except jobs that lost events or were forgotten."""
     if site.forgets:
         return []
@@ -185,23 +197,25 @@ def _check_jobs(site: SimulatedSite, work: Work, said: dict[str, tuple[str, str]
     return check_outcomes(wanted, found)
 
 
-def _check_authors(site: SimulatedSite, partition: int) -> list[Finding]:
+def _check_authors(site: SimulatedSite, partition: int) -> list[CheckFailure]:
     """Check that every accepted block was sent by the process whose LEADER record opened its term."""
     place = site.leading.cluster.topics["log"][partition]
     view = LogView(site.genesis, partition, site.leading.home)
     return [
-        Finding("SECOND_AUTHOR", f"partition {partition}, log offset {record.offset}", f"{author}, not {view.tip.boot}")
+        CheckFailure(
+            "SECOND_AUTHOR", f"partition {partition}, log offset {record.offset}", f"{author}, not {view.tip.boot}"
+        )
         for record, author in zip(place.records, place.authors, strict=True)
         if view.read(record) and author != view.tip.boot and COPY not in dict(record.headers)
     ]
 
 
-def _check_derived(place: Place, partition: int, attested: list[CertifiedEntry]) -> list[Finding]:
+def _check_derived(place: Place, partition: int, attested: list[CertifiedEntry]) -> list[CheckFailure]:
     """Check the job table and the output topics that a site's projector derived from the log."""
     return _check_rows(place.rows, partition, attested) + _check_plain(place.cluster, partition, attested)
 
 
-def _check_rows(rows: ModelRows, partition: int, attested: list[CertifiedEntry]) -> list[Finding]:
+def _check_rows(rows: ModelRows, partition: int, attested: list[CertifiedEntry]) -> list[CheckFailure]:
     """Check that the job table holds each job's latest log entry."""
     wanted: dict[str, int] = {}
     for row in attested:
@@ -213,10 +227,10 @@ def _check_rows(rows: ModelRows, partition: int, attested: list[CertifiedEntry])
         known = read_row(text)
         found[job.decode()] = known[1].index if known is not None else -1
     differ = sorted(job for job in wanted.keys() | found.keys() if wanted.get(job) != found.get(job))
-    return [Finding("MODEL_DIFFERS", job, f"{found.get(job)} instead of {wanted.get(job)}") for job in differ[:3]]
+    return [CheckFailure("MODEL_DIFFERS", job, f"{found.get(job)} instead of {wanted.get(job)}") for job in differ[:3]]
 
 
-def _check_copy(site: SimulatedSite, partition: int, original: LogReport) -> list[Finding]:
+def _check_copy(site: SimulatedSite, partition: int, original: LogReport) -> list[CheckFailure]:
     """Check that the second site has the same entries and hash chain, and that its input reproduces them (I10)."""
     if site.second is None:
         return []
@@ -231,9 +245,9 @@ def _check_copy(site: SimulatedSite, partition: int, original: LogReport) -> lis
     return findings + [row._replace(place=f"second site, {row.place}") for row in derived]
 
 
-def _check_quarantine(site: SimulatedSite) -> list[Finding]:
+def _check_quarantine(site: SimulatedSite) -> list[CheckFailure]:
     return [
-        Finding("QUARANTINED", f"{process.name}, partition {partition}", str(seat.replica.quarantine))
+        CheckFailure("QUARANTINED", f"{process.name}, partition {partition}", str(seat.replica.quarantine))
         for process in site.processes.values()
         if isinstance(process.loop, Reconciler) and not process.has_lied
         for partition, seat in process.loop.seats.items()
@@ -241,7 +255,7 @@ def _check_quarantine(site: SimulatedSite) -> list[Finding]:
     ]
 
 
-def _check_plain(cluster: ModelCluster, partition: int, attested: list[CertifiedEntry]) -> list[Finding]:
+def _check_plain(cluster: ModelCluster, partition: int, attested: list[CertifiedEntry]) -> list[CheckFailure]:
     """Check that each output topic holds each of its entries exactly once, in order and byte for byte."""
     wanted: dict[str, list[tuple[int, str]]] = {topic: [] for topic in _PLAIN}
     for row in attested:

@@ -17,7 +17,7 @@ from finality.lab.simulation.models.kafka import Partition
 from finality.lab.simulation.scheduler import SECOND
 from finality.lab.simulation.simulated_process import WALL
 from finality.lab.simulation.simulated_site import PARTITIONS, VOTERS, SimulatedSite
-from finality.verify import Finding
+from finality.verify import CheckFailure
 
 __all__ = ["CopyWatch", "TickWatch"]
 
@@ -30,7 +30,7 @@ class TickWatch:
     def __init__(self, site: SimulatedSite) -> None:
         self._site = site
         self._before: list[tuple[int, int]] = []  # Pairs of a time and the quorum's clock error at that time.
-        self.findings: list[Finding] = []
+        self.findings: list[CheckFailure] = []
         site.cluster.watch = self._see
 
     def note_clocks(self) -> None:
@@ -53,14 +53,16 @@ class TickWatch:
         latest = WALL + self._site.world.now + max(skew for _, skew in self._before)
         if at > latest:
             ahead = (at - latest) / SECOND
-            self.findings.append(Finding("TICK_AHEAD", f"partition {place.number}", f"{ahead:.3f} s before its time"))
+            self.findings.append(
+                CheckFailure("TICK_AHEAD", f"partition {place.number}", f"{ahead:.3f} s before its time")
+            )
 
 
 class CopyWatch:
     """Compares every block written at the second site with how far that site's input has been copied."""
 
     def __init__(self, site: SimulatedSite) -> None:
-        self.findings: list[Finding] = []
+        self.findings: list[CheckFailure] = []
         if site.second is not None:
             self._inputs = [InputTail(site.second.home) for _ in range(PARTITIONS)]
             site.second.cluster.watch = self._see
@@ -72,4 +74,6 @@ class CopyWatch:
             block = decode_log_record(record.value)
             known = self._inputs[place.number].place
             if isinstance(block, Block) and block.position > known:
-                self.findings.append(Finding("LOG_AHEAD", f"partition {place.number}", f"{block.position} > {known}"))
+                self.findings.append(
+                    CheckFailure("LOG_AHEAD", f"partition {place.number}", f"{block.position} > {known}")
+                )

@@ -15,7 +15,7 @@ from finality.lab.simulation.scheduler import SECOND
 from finality.lab.simulation.simulated_process import WALL
 from finality.lab.simulation.simulated_site import MEMORY, SimulatedSite
 from finality.lab.simulation.workload import RAW, Work
-from finality.verify import Finding
+from finality.verify import CheckFailure
 from finality.workers.reconciler import Reconciler
 from finality.workers.reconciler.leader import Role
 
@@ -63,11 +63,11 @@ def stop_and_start(site: SimulatedSite, work: Work) -> set[str]:
     return finished
 
 
-def check_forgotten(site: SimulatedSite, finished: set[str]) -> list[Finding]:
+def check_forgotten(site: SimulatedSite, finished: set[str]) -> list[CheckFailure]:
     """Return a finding if any voter still remembers a job that finished before the long stop."""
     states = [seat.replica.fold.state for loop in _reconcilers(site) for seat in loop.seats.values()]
     kept = sorted({key for state in states for key in state.tombstones} & finished)
-    return [Finding("NOT_FORGOTTEN", key, f"with {len(kept) - 1} others") for key in kept[:1]]
+    return [CheckFailure("NOT_FORGOTTEN", key, f"with {len(kept) - 1} others") for key in kept[:1]]
 
 
 def _await_milestone(site: SimulatedSite) -> None:

@@ -15,7 +15,7 @@ from finality.lab.simulation.scheduler import MS, SECOND
 from finality.lab.simulation.simulated_process import WALL
 from finality.lab.simulation.simulated_site import SimulatedSite
 from finality.lab.simulation.workload import RAW, Work
-from finality.verify import Finding
+from finality.verify import CheckFailure
 
 __all__ = ["CHAIN_CONTRACT", "Chains"]
 
@@ -50,7 +50,7 @@ class Chains:
             self._report(int(self._dice.random() * load * 0.7), Event(job=job, attempt=1, phase="FAILED"))
         self._poll()
 
-    def findings(self) -> list[Finding]:
+    def findings(self) -> list[CheckFailure]:
         """Check that no job exceeded its rerun budget, and that each had the reruns that it needed unless input was
         lost.
         """
@@ -59,7 +59,7 @@ class Chains:
             allowed = _BUDGET if job in self._failures else 0
             is_sure = allowed and not self._site.forgets and job not in self._work.unsure
             if len(started) > allowed or (is_sure and len(started) != min(self._failures[job] + 1, _BUDGET)):
-                found.append(Finding("RERUNS", job, f"{len(started)} were started"))
+                found.append(CheckFailure("RERUNS", job, f"{len(started)} were started"))
         return found
 
     def _poll(self) -> None:

@@ -23,13 +23,13 @@ from finality.lab.simulation.signers import can_sign
 from finality.lab.simulation.simulated_site import SimulatedSite
 from finality.lab.simulation.takeover import TAKEOVERS, control_of, has_all_commands
 from finality.lab.simulation.workload import CONTRACTS, LATE_CONTRACT, Work
-from finality.verify import Finding
+from finality.verify import CheckFailure
 
 __all__ = ["Outcome", "run_seed", "shrink"]
 
 _OPENING = 30 * SECOND
 _LOAD = 12
-_PATIENCE = 40 * SECOND
+_TIMEOUT_NS = 40 * SECOND
 _AGAIN = 2 * SECOND  # The pause between two full checks. A copy that lags briefly may need a second check.
 
 
@@ -42,7 +42,7 @@ class Outcome(NamedTuple):
 
     seed: int
     faults: list[Fault]
-    findings: list[Finding]
+    findings: list[CheckFailure]
     steps: Counter[str]
     seconds: float
     events: int
@@ -104,13 +104,13 @@ def shrink(outcome: Outcome, fails: Callable[[Sequence[Fault]], bool]) -> list[F
 
 def _play(
     world: World, site: SimulatedSite, work: Work, faults: Sequence[Fault], has_chains: bool = False
-) -> list[Finding]:
+) -> list[CheckFailure]:
     for text in (*CONTRACTS, CHAIN_CONTRACT) if has_chains else CONTRACTS:
         _command(site, text)
     for name in site.names:
         site.start(name)
     if not _until(world, lambda: _has_commands(site), _OPENING):
-        return [Finding("STUCK", "the first command was not certified", "; ".join(site.stops))]
+        return [CheckFailure("STUCK", "the first command was not certified", "; ".join(site.stops))]
     if has_chains:
         work.checks.append(Chains(site, work, _LOAD * SECOND).findings)
     bursts = 20 if world.dice("bursts").random() < 0.5 else 10_000  # Events that arrive in a burst are packed.
@@ -130,10 +130,10 @@ def _play(
     return _settle(world, site, work)
 
 
-def _settle(world: World, site: SimulatedSite, work: Work) -> list[Finding]:
+def _settle(world: World, site: SimulatedSite, work: Work) -> list[CheckFailure]:
     """Wait until everything has been processed, and check the invariants."""
     said = Said(site)
-    findings: list[Finding] = []
+    findings: list[CheckFailure] = []
     judged_at = -_AGAIN
     has_met = False
 
@@ -148,12 +148,12 @@ def _settle(world: World, site: SimulatedSite, work: Work) -> list[Finding]:
         judged_at = world.now
         return not findings
 
-    if _until(world, is_whole, _PATIENCE) or findings:
-        return findings or [Finding("STOPPED", reason) for reason in site.stops]
+    if _until(world, is_whole, _TIMEOUT_NS) or findings:
+        return findings or [CheckFailure("STOPPED", reason) for reason in site.stops]
     findings = judge(site, work)
     if findings and has_met:
         return findings
-    return [Finding("STUCK", f"after {_PATIENCE // SECOND} s without faults"), *findings[:5]]
+    return [CheckFailure("STUCK", f"after {_TIMEOUT_NS // SECOND} s without faults"), *findings[:5]]
 
 
 def _plan_switches(world: World, site: SimulatedSite) -> None:

@@ -22,7 +22,7 @@ from finality.lab.simulation.models.kafka import ModelCluster
 from finality.lab.simulation.operator import command
 from finality.lab.simulation.scheduler import MS, SECOND
 from finality.lab.simulation.simulated_site import PARTITIONS, TAKERS, Place, SimulatedSite
-from finality.verify import Finding, LogReport, check_log
+from finality.verify import CheckFailure, LogReport, check_log
 
 __all__ = [
     "TAKEOVERS",
@@ -186,7 +186,7 @@ def _has_just_woken(site: SimulatedSite, author: str, at: int) -> bool:
     return process is not None and 0 <= at - process.wakes_at < SECOND
 
 
-def check_passed_on(site: SimulatedSite, partition: int, new: LogReport) -> list[Finding]:
+def check_passed_on(site: SimulatedSite, partition: int, new: LogReport) -> list[CheckFailure]:
     """Check that the old site's log is consistent after a failover.
 
     After a planned switchover, it must also be a prefix of the new site's log, and must end with the epoch command.
@@ -207,10 +207,12 @@ def check_passed_on(site: SimulatedSite, partition: int, new: LogReport) -> list
             if at > site.met_at + _ENDS_WITHIN and not _has_just_woken(site, author, at)
         ]
         lasts = late and site.met_at and late[0] < site.met_at + _UNTOLD
-        return findings + ([Finding("GOES_ON", f"partition {partition}", "the old site writes on")] if lasts else [])
+        return findings + (
+            [CheckFailure("GOES_ON", f"partition {partition}", "the old site writes on")] if lasts else []
+        )
     rows, others = ([(row.number, row.chain) for row in found.attested] for found in (report, new))
     if rows != others[: len(rows)]:
-        findings.append(Finding("FORKED", f"partition {partition}", "after a planned takeover"))
+        findings.append(CheckFailure("FORKED", f"partition {partition}", "after a planned takeover"))
     if b'"op":"epoch"' not in report.attested[-1].entry:
-        findings.append(Finding("NOT_ENDED", f"partition {partition}", "the old site's log ends elsewhere"))
+        findings.append(CheckFailure("NOT_ENDED", f"partition {partition}", "the old site's log ends elsewhere"))
     return findings

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from finality.core.event import Event, encode_event
-from finality.verify import Finding
+from finality.verify import CheckFailure
 
 __all__ = ["CONTRACTS", "LATE_CONTRACT", "RAW", "Send", "Work"]
 
@@ -56,7 +56,7 @@ class Work:
         self.wanted: dict[str, tuple[str, str]] = {}
         self.wanted_before_5: dict[str, tuple[str, str]] = {}
         self.unsure: set[str] = set()
-        self.checks: list[Callable[[], list[Finding]]] = []
+        self.checks: list[Callable[[], list[CheckFailure]]] = []
         for number in range(jobs):
             self._add_job(dice, number)
         for number in range(jobs // 8):

@@ -22,7 +22,8 @@ from finality.lab.stack.stack_folder import alone
 __all__ = ["restarting"]
 
 _CHECK_S = 0.5
-_FIRST_DELAY_S, _LONGEST_DELAY_S = 1.0, 60.0
+_FIRST_DELAY_S = 1.0
+_LONGEST_DELAY_S = 60.0
 _STABLE_S = 300.0  # A server that has run for this long starts again with the first delay.
 
 
@@ -30,9 +31,12 @@ class _Watched:
     """One server and its backoff."""
 
     def __init__(self, stack: Stack, server: Broker | RedisServer, log: Log) -> None:
-        self._home, self._server, self._log = stack.home, server, log
+        self._home = stack.home
+        self._server = server
+        self._log = log
         self._title = "the local Kafka" if isinstance(server, Broker) else "the local Redis"
-        self._delay_s, self._started_at = _FIRST_DELAY_S, monotonic()
+        self._delay_s = _FIRST_DELAY_S
+        self._started_at = monotonic()
         self._due: float | None = None
 
     def check(self) -> None:
@@ -74,7 +78,8 @@ class _Watched:
 def restarting(stack: Stack, log: Log) -> Iterator[None]:
     """Keep the stack's servers running until the block ends."""
     servers: list[Broker | RedisServer] = [*stack.every_broker, *([stack.redis] if stack.redis else [])]
-    watched, stopping = [_Watched(stack, server, log) for server in servers], threading.Event()
+    watched = [_Watched(stack, server, log) for server in servers]
+    stopping = threading.Event()
 
     def watch() -> None:
         while not stopping.wait(_CHECK_S):

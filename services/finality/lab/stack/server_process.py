@@ -105,16 +105,16 @@ class ServerProcess:
         """Send SIGCONT."""
         self.signal(signal.SIGCONT)
 
-    def stop(self, patience_s: float = 20.0) -> None:
-        """Send SIGTERM, resuming the process if it is paused, and send SIGKILL after `patience_s`."""
+    def stop(self, timeout_s: float = 20.0) -> None:
+        """Send SIGTERM, resuming the process if it is paused, and send SIGKILL after `timeout_s`."""
         self.signal(signal.SIGTERM)
         self.signal(signal.SIGCONT)
-        if not self.wait_gone(patience_s):
+        if not self.wait_gone(timeout_s):
             self.kill()
 
-    def wait_gone(self, patience_s: float) -> bool:
-        """Wait until the process exits. Returns False if it is still running after `patience_s`."""
-        deadline = time.monotonic() + patience_s
+    def wait_gone(self, timeout_s: float) -> bool:
+        """Wait until the process exits. Returns False if it is still running after `timeout_s`."""
+        deadline = time.monotonic() + timeout_s
         while self.pid is not None:
             if time.monotonic() >= deadline:
                 return False
@@ -170,7 +170,9 @@ def _named(record: Path) -> int | None:
     lines = _lines(record)
     if lines is None:
         return None
-    pid, boot, birth = int(lines[0]), lines[1], lines[2]
+    pid = int(lines[0])
+    boot = lines[1]
+    birth = lines[2]
     if boot:
         now = _stat_fields(pid)
         then = birth.rpartition(")")[2].split()

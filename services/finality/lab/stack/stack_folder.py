@@ -32,7 +32,7 @@ from finality.lab.stack.tcp_ports import HOST
 
 __all__ = ["alone", "context_text", "end_all", "erase", "redis_urls", "set_current", "unset_current"]
 
-PATIENCE_S = 20.0
+TIMEOUT_S = 20.0
 
 
 @contextmanager
@@ -69,7 +69,7 @@ def end_all(home: Path, gently: bool, spare: Collection[str] = ()) -> int:
         process.signal(signal.SIGTERM if gently else signal.SIGKILL)
         process.resume()
     for process in running:
-        if not process.wait_gone(PATIENCE_S if gently else 0.0):
+        if not process.wait_gone(TIMEOUT_S if gently else 0.0):
             process.kill()
     for left in (home / "run").glob("*.pid"):
         if left.stem not in spare:

@@ -215,11 +215,9 @@ class Startup:
         ports = self._ports(len(names), old)
         brokers = []
         for index, (site, node) in enumerate(names):
-            port, internal, controller = (
-                ports[index],
-                ports[len(names) + 2 * index + 1],
-                ports[len(names) + 2 * index + 2],
-            )
+            port = ports[index]
+            internal = ports[len(names) + 2 * index + 1]
+            controller = ports[len(names) + 2 * index + 2]
             advertised = wish.advertised.get(f"{site}-{node}", port)
             far = wish.far.get(f"{site}-{node}", 0)
             far_port = ports[3 * len(names) + 1 + list(wish.far).index(f"{site}-{node}")] if far else 0

@@ -15,7 +15,8 @@ from finality.core.errors import DependencyError
 __all__ = ["choose_ports", "is_free", "take_ports"]
 
 HOST = "127.0.0.1"
-LOWEST, HIGHEST = 20_000, 31_999
+LOWEST = 20_000
+HIGHEST = 31_999
 TRIES = 2_000
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import partial
 from itertools import accumulate
 
 from prometheus_client import CollectorRegistry, PlatformCollector, ProcessCollector
@@ -11,9 +12,9 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Histo
 from prometheus_client.registry import Collector
 
 from finality import __version__
-from finality.core.metrics import FIGURES, Figure, Spread, by_label
+from finality.core.metrics import METRIC_DEFINITIONS, MetricSample, Spread, by_label
 from finality.kafka.client.connection import ERRORS
-from finality.runtime.run_loop import Loop
+from finality.runtime.run_loop import Loop, metrics_of
 from finality.runtime.telemetry.health import Pulse
 from finality.workers.reconciler import Reconciler
 
@@ -38,64 +39,64 @@ class ServiceMetrics(Collector):
         self._process_wide = process_wide
         self._pulse = pulse
         self._states = states
-        self._figures: Callable[[], Iterable[Figure]] = lambda: ()
-        self.more: Callable[[], Iterable[Figure]] = lambda: ()  # Metrics that outlive the loop.
+        self._read_samples: Callable[[], Iterable[MetricSample]] = lambda: ()
+        self.more: Callable[[], Iterable[MetricSample]] = lambda: ()  # Metrics that outlive the loop.
 
     def forget(self) -> None:
         """Stop reporting the loop's metrics, because the service has been closed."""
-        self._figures = lambda: ()
+        self._read_samples = lambda: ()
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the loop's current metrics."""
-        return _patiently(self._figures)
+        return _patiently(self._read_samples)
 
     def watch(self, loop: Loop) -> None:
         """Start reporting the metrics and the readiness of a service that has just been built.
 
         A loop that must catch up before it is ready has a method `lacks_readiness`, which returns the reason or "".
         """
-        self._figures = loop.figures
+        self._read_samples = partial(metrics_of, loop)
         recovery = loop.recovery if isinstance(loop, Reconciler) else None
         lacks: Callable[[], str] = recovery.lacks if recovery else getattr(loop, "lacks_readiness", str)
         self._pulse.judge = lambda: next(iter(self._states().values()), "") or lacks()
 
     def collect(self) -> Iterator[Metric]:
         """Yield one metric family for each name that currently has a value."""
-        found: dict[str, list[Figure]] = {}
-        for figure in (*self._own(), *self.figures(), *_patiently(self.more)):
-            found.setdefault(figure.name, []).append(figure)
-        for name, figures in found.items():
-            yield self._family(name, figures)
+        found: dict[str, list[MetricSample]] = {}
+        for sample in (*self._own(), *self.metrics(), *_patiently(self.more)):
+            found.setdefault(sample.name, []).append(sample)
+        for name, samples in found.items():
+            yield self._family(name, samples)
         build = GaugeMetricFamily("finality_build_info", "Version of the program", labels=[*self._who, "version"])
         build.add_metric([*self._who.values(), __version__], 1)
         yield build
 
-    def _own(self) -> list[Figure]:
+    def _own(self) -> list[MetricSample]:
         stepped = time.time() - self._pulse.age_s
         return [
-            Figure("finality_ready", int(not self._pulse.lacks_readiness())),
-            Figure("finality_last_step_timestamp_seconds", stepped),
+            MetricSample("finality_ready", int(not self._pulse.lacks_readiness())),
+            MetricSample("finality_last_step_timestamp_seconds", stepped),
             *by_label("finality_hindered", dict.fromkeys(self._states(), 1)),
             *by_label("finality_client_errors_total", ERRORS if self._process_wide else {}),
         ]
 
-    def _family(self, name: str, figures: list[Figure]) -> Metric:
-        meaning = FIGURES[name]
+    def _family(self, name: str, samples: list[MetricSample]) -> Metric:
+        meaning = METRIC_DEFINITIONS[name]
         labels = [*self._who, *meaning.labels]
         if meaning.kind == "histogram":
             spread = HistogramMetricFamily(name, meaning.text, labels=labels)
-            for figure in figures:
-                assert isinstance(figure.value, Spread)
-                bounds = [*map(str, map(float, figure.value.bounds)), "+Inf"]
-                sums = accumulate(list(figure.value.counts))
+            for sample in samples:
+                assert isinstance(sample.value, Spread)
+                bounds = [*map(str, map(float, sample.value.bounds)), "+Inf"]
+                sums = accumulate(list(sample.value.counts))
                 buckets = list(zip(bounds, sums, strict=True))
-                spread.add_metric([*self._who.values(), *figure.labels], buckets, figure.value.sum)
+                spread.add_metric([*self._who.values(), *sample.labels], buckets, sample.value.sum)
             return spread
         make = CounterMetricFamily if meaning.kind == "counter" else GaugeMetricFamily
         family = make(name, meaning.text, labels=labels)
-        for figure in figures:
-            assert not isinstance(figure.value, Spread)
-            family.add_metric([*self._who.values(), *figure.labels], figure.value)
+        for sample in samples:
+            assert not isinstance(sample.value, Spread)
+            family.add_metric([*self._who.values(), *sample.labels], sample.value)
         return family
 
 
@@ -116,11 +117,11 @@ class MergedMetrics(Collector):
         yield from families.values()
 
 
-def _patiently(figures: Callable[[], Iterable[Figure]]) -> list[Figure]:
+def _patiently(read_samples: Callable[[], Iterable[MetricSample]]) -> list[MetricSample]:
     """Read the metrics, and retry if the loop's thread changed a collection during the read."""
     for _ in range(10):
         try:
-            return list(figures())
+            return list(read_samples())
         except RuntimeError:  # "changed size during iteration"
             continue
     return []

@@ -1,8 +1,8 @@
 """The HTTP endpoints of a running service: `/metrics` for Prometheus, and `/livez` and `/readyz` for its supervisor.
 
 They are read-only, and are served by threads separate from the loop. There is no authentication, so the server listens
-on the loopback address unless another one is given. At most `_MOST` requests are served at once, each within
-`_PATIENCE_S`. Further connections are closed immediately.
+on the loopback address unless another one is given. At most `_MAX_CONNECTIONS` requests are served at once, each within
+`_TIMEOUT_S`. Further connections are closed immediately.
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ from finality.runtime.telemetry.health import Pulse
 
 __all__ = ["Address", "address_of", "serve_pages"]
 
-_MOST = 16
-_PATIENCE_S = 5.0
+_MAX_CONNECTIONS = 16
+_TIMEOUT_S = 5.0
 _TEXT = (("Content-Type", "text/plain; charset=utf-8"), ("Cache-Control", "no-store"))
 
 
@@ -50,7 +50,7 @@ class _Server(ThreadingMixIn, WSGIServer):
     daemon_threads = True
 
     def __init__(self, *words: Any) -> None:
-        self._free = BoundedSemaphore(_MOST)
+        self._free = BoundedSemaphore(_MAX_CONNECTIONS)
         super().__init__(*words)
 
     def server_bind(self) -> None:
@@ -84,7 +84,7 @@ class _ServerV6(_Server):
 
 
 class _Handler(WSGIRequestHandler):
-    timeout = _PATIENCE_S
+    timeout = _TIMEOUT_S
 
     def log_message(self, *words: Any) -> None:
         """Log nothing, because probes arrive every second."""

@@ -31,8 +31,8 @@ if TYPE_CHECKING:
 __all__ = ["TracedInput", "TracedSources", "Traces", "open_traces"]
 
 _ENDPOINTS = ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "OTEL_EXPORTER_OTLP_ENDPOINT")
-_MOST_LINKS = 128  # The library's own limit for one span.
-_MOST_WAITING = 1_000  # The maximum number of uncertified batches tracked per partition.
+_MAX_LINKS = 128  # The library's own limit for one span.
+_MAX_WAITING = 1_000  # The maximum number of uncertified batches tracked per partition.
 
 
 def open_traces(bound: Mapping[str, str], log: Log) -> Traces | None:
@@ -128,7 +128,7 @@ class TracedSources:
         """Commit the source offsets, and end the batch's ingest span."""
         self._inner.commit(offsets)
         if self._found:
-            parents = list(self._found)[:_MOST_LINKS]
+            parents = list(self._found)[:_MAX_LINKS]
             self._traces.batch("finality ingest", self._began, parents, records=self._records)
         self._found = {}
 
@@ -154,7 +154,7 @@ class TracedInput:
         self._traces = traces
         self._read: dict[int, list[Record]] = {}
         self._read_at = 0
-        self._waiting: dict[int, deque[_Batch]] = {partition: deque(maxlen=_MOST_WAITING) for partition in replicas}
+        self._waiting: dict[int, deque[_Batch]] = {partition: deque(maxlen=_MAX_WAITING) for partition in replicas}
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._inner, name)
@@ -193,7 +193,7 @@ class TracedInput:
         while waiting and waiting[0].upto <= tip.position:
             landed.append(waiting.popleft())
         if landed:
-            parents = list(dict.fromkeys(parent for batch in landed for parent in batch.parents))[:_MOST_LINKS]
+            parents = list(dict.fromkeys(parent for batch in landed for parent in batch.parents))[:_MAX_LINKS]
             events = sum(batch.records for batch in landed)
             values = {"partition": partition, "index": tip.index, "events": events}
             self._traces.batch("finality certify", landed[0].began, parents, **values)

@@ -35,7 +35,8 @@ class CommandChanges:
         if found is None:
             return None
         subject, after = found
-        before, self._documents[subject] = self._documents.get(subject), after
+        before = self._documents.get(subject)
+        self._documents[subject] = after
         if given.is_forced:
             self._repeatable = set(self._documents)
         is_repeated = subject in self._repeatable and before == after
@@ -59,7 +60,8 @@ def requests_in(given: GivenCommand) -> list[Change]:
     The fold may have rejected the command.
     """
     command = given.command
-    ident, fields = f"{command.epoch}.{command.number}", {"at": given.at, "by": given.by, "verified": given.verified}
+    ident = f"{command.epoch}.{command.number}"
+    fields = {"at": given.at, "by": given.by, "verified": given.verified}
     if command.op == "gap":
         lost = {"partition": command.partition, "first": command.since, "end": command.upto}
         return [change_of(None, lost, id=ident, kind="gap", tenant="", name=command.topic, **fields)]

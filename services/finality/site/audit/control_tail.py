@@ -52,7 +52,8 @@ class ControlTail:
 
         With `recheck`, it also notices a replacement of exactly the same length, at the cost of fetching one record.
         """
-        seen, now = self._seen, follow_control(site.kafka, site.names.control, recheck)
+        seen = self._seen
+        now = follow_control(site.kafka, site.names.control, recheck)
         count = len(seen.records) if seen is not None else 0
         self.was_replaced = seen is not None and seen is not now and now.records[:count] != seen.records
         self._seen = now
@@ -60,7 +61,8 @@ class ControlTail:
 
 
 def _given(record: Record) -> GivenCommand:
-    command, headers = _decode(record.value or b""), dict(record.headers)
+    command = _decode(record.value or b"")
+    headers = dict(record.headers)
     by = (headers.get(BY) or b"").decode(errors="replace")
     verified = {b"true": True, b"false": False}.get(headers.get(VERIFIED) or b"")
     return GivenCommand(command, record.timestamp, by, command.op == "epoch" and FORCED in headers, verified)

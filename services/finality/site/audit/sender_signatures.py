@@ -60,15 +60,20 @@ class SenderCheck:
     """
 
     def __init__(self, site: OpenSite, log: Log) -> None:
-        self._site, self._log = site, log
-        self._notes, self._offset, self._retry_at = Notes(), 0, 0.0
+        self._site = site
+        self._log = log
+        self._notes = Notes()
+        self._offset = 0
+        self._retry_at = 0.0
 
     def __call__(self, records: Sequence[RawRecord]) -> list[bytes]:
         """The sender of each record whose last header is `SENDER`, or b"" if the signature is not valid."""
         claims = [[*(raw.record.headers[-1][1] or b"").split(b" ", 2), b"", b""][:3] for raw in records]
         if {claim[0] for claim in claims} - self._keys().keys():
             self._read_keys()
-        keys, prefix, found = self._keys(), self._site.names.raw(""), []
+        keys = self._keys()
+        prefix = self._site.names.raw("")
+        found = []
         for raw, (ident, signature, name) in zip(records, claims, strict=True):
             signed = (raw.place.topic.removeprefix(prefix), name, raw.record.value or b"", raw.record.headers[:-1])
             is_valid = ident in keys and hmac.compare_digest(signature, _signature(keys[ident], *signed))
@@ -93,7 +98,7 @@ class SenderCheck:
         except FinalityError as error:
             self._offset, self._retry_at = 0, time.monotonic() + _RETRY_S
             text = f"events record their topic instead of their sender, because ingest cannot read the notes: {error}"
-            self._log.begins("senders_unverified", text, calm_s=2 * _RETRY_S)
+            self._log.begins("senders_unverified", text, quiet_period_s=2 * _RETRY_S)
 
 
 def _signature(key: _Key, source: str, sender: bytes, value: bytes, headers: Headers) -> bytes:

@@ -17,14 +17,16 @@ class Trail:
 
     def __init__(self, site: OpenSite) -> None:
         self._site = site
-        self._tail, self._commands = ControlTail(), CommandChanges()
+        self._tail = ControlTail()
+        self._commands = CommandChanges()
         self._known: list[Change] = []
 
     def changes(self, notes: Notes, now: int) -> list[Change]:
         """All changes, oldest first. now: ns UTC. Raises `DependencyError`."""
         commands = self._tail.read(self._site)
         if self._tail.was_replaced:
-            self._commands, self._known = CommandChanges(), []
+            self._commands = CommandChanges()
+            self._known = []
         for given in commands:
             self._known += filter(None, [self._commands.take(given), *requests_in(given)])
         return sorted([*self._known, *noted_changes(notes, now)], key=lambda change: change.at)

@@ -26,7 +26,7 @@ __all__ = ["NewSide", "Sides", "follow_new", "follow_old"]
 _STEPS = 40
 _LOOK = 200  # How many records are searched for a copied one.
 _MARGINS = (0, 1_000, 100_000)  # Duplicate copies may be stored after later records.
-_PATIENCE = 10_000  # A start is abandoned after this many records without an accepted one.
+_MAX_UNACCEPTED_RECORDS = 10_000  # A start is abandoned after this many records without an accepted one.
 
 
 class Sides(NamedTuple):
@@ -66,7 +66,7 @@ def follow_new(inputs: Partition, opening: Opening, sides: Sides) -> NewSide:
     """
     tip = _tip_of(opening.since, sides)
     near = _near(inputs, tip.position) if tip.position else inputs.start
-    tries = [(max(inputs.start, near - margin), margin + _PATIENCE) for margin in _MARGINS]
+    tries = [(max(inputs.start, near - margin), margin + _MAX_UNACCEPTED_RECORDS) for margin in _MARGINS]
     for start, patience in (*tries, (inputs.start, inputs.end - inputs.start)):
         found = _until_command(inputs, (start, patience), opening, sides, tip)
         if found is not None:

@@ -28,10 +28,10 @@ from finality.core.log.control_topic import Numbered
 from finality.core.plurals import counted
 from finality.site.fork.report import Takeover, takeover_of
 
-__all__ = ["MOST_AGE_MS", "MOST_BEHIND", "Return", "Step", "View", "fail_back", "left_by", "missing", "step_of", "told"]
+__all__ = ["MAX_AGE_MS", "MAX_BEHIND", "Return", "Step", "View", "fail_back", "left_by", "missing", "step_of", "told"]
 
-MOST_BEHIND = 10_000  # The largest replication lag, in records, at which a switchover starts.
-MOST_AGE_MS = 30_000
+MAX_BEHIND = 10_000  # The largest replication lag, in records, at which a switchover starts.
+MAX_AGE_MS = 30_000
 
 
 class Step(StrEnum):
@@ -72,7 +72,7 @@ class View(NamedTuple):
     @property
     def copy_is_near(self) -> bool:
         """Whether the replication lag is small enough for a switchover."""
-        return self.behind is not None and self.behind <= MOST_BEHIND and self.age_ms <= MOST_AGE_MS
+        return self.behind is not None and self.behind <= MAX_BEHIND and self.age_ms <= MAX_AGE_MS
 
     @property
     def has_quorum(self) -> bool:

@@ -22,12 +22,12 @@ __all__ = ["Sites", "ask"]
 class Sites:
     """Opens all configured sites, and keeps the errors of the unreachable ones in `troubles`.
 
-    `patience_s` is the timeout for each site. If a site is lost, a failover is delayed by that long, with no active
+    `timeout_s` is the timeout for each site. If a site is lost, a failover is delayed by that long, with no active
     site.
     """
 
-    def __init__(self, context: Context, patience_s: float = 8.0) -> None:
-        self._patience_s = patience_s
+    def __init__(self, context: Context, timeout_s: float = 8.0) -> None:
+        self._timeout_s = timeout_s
         self.opened: dict[str, OpenSite] = {}
         self.troubles: dict[str, str] = {}
         for name in context.sites:
@@ -37,7 +37,7 @@ class Sites:
         """Return a site, and try to open it again if that failed before. Returns None while it is unreachable."""
         if name not in self.opened:
             try:
-                self.opened[name] = open_site(context, name, patience_s=self._patience_s)
+                self.opened[name] = open_site(context, name, timeout_s=self._timeout_s)
                 self.troubles.pop(name, None)
             except DependencyError as error:
                 self.troubles[name] = str(error)

@@ -32,8 +32,8 @@ _IDLE = {
 _WORKING = frozenset(("build", "clone", "retry", "run", "run-operation", "seed", "snapshot", "source", "test"))
 # The endings of the options whose value can look like a command, as in `--log-level debug`.
 _WITH_VALUE = ("level", "level-file", "format", "format-file", "path", "dir", "target", "-t", "profile", "state")
-_MOST_WORDS = 200
-_MOST_INVOCATIONS = 64  # A file's idle invocations that may be running at the same time.
+_MAX_WORDS = 200
+_MAX_INVOCATIONS = 64  # A file's idle invocations that may be running at the same time.
 
 
 def idle_command(record: dict[str, Any], headers: Headers = ()) -> str:
@@ -46,7 +46,7 @@ def idle_command(record: dict[str, Any], headers: Headers = ()) -> str:
     written = text_at(arguments, "invocation_command")
     if text_at(record, "info", "name") == "CommandCompleted":
         written = text_at(record, "data", "command")
-    words = written.split(maxsplit=_MOST_WORDS)
+    words = written.split(maxsplit=_MAX_WORDS)
     command = command or _command_among(words)
     is_empty = arguments.get("empty") in (True, "True") or _EMPTY in words
     return _IDLE.get(command, _EMPTY if is_empty else "")
@@ -83,7 +83,7 @@ def with_idle_commands(readings: Iterable[Reading]) -> Iterator[Reading]:
                 invocation = text_at(line, "info", "invocation_id")
                 if invocation and (command := idle_command(line)):
                     commands[f'"{invocation}"'.encode(errors="replace")] = command.encode()
-            if len(commands) > _MOST_INVOCATIONS:
+            if len(commands) > _MAX_INVOCATIONS:
                 del commands[next(iter(commands))]
         found = next((name for quoted_id, name in commands.items() if quoted_id in reading.value), None)
         yield reading if found is None else reading._replace(headers=(*reading.headers, (_HEADER, found)))

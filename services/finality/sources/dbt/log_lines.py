@@ -173,12 +173,14 @@ class Dbt:
         """Return an event with a node's error text, which a log at level info has only in this line, after
         all results.
         """
-        invocation, node = text_at(line, "info", "invocation_id"), text_at(line, "data", "node_info", "unique_id")
+        invocation = text_at(line, "info", "invocation_id")
+        node = text_at(line, "data", "node_info", "unique_id")
         message = message_of("FAILED", text_at(line, "data", "msg"))
         if not (invocation and node and message):
             return NOTHING
         at, precision = iso(text_at(line, "info", "ts"), UTC)
-        parent, resource = self._keys.of("invocation", invocation), text_at(line, "data", "node_info", "resource_type")
+        parent = self._keys.of("invocation", invocation)
+        resource = text_at(line, "data", "node_info", "resource_type")
         event = Event(
             at=at,
             job=self._keys.of("node", f"{invocation}/{node}"),
@@ -195,7 +197,8 @@ class Dbt:
     def _state(self, line: dict[str, Any]) -> Mapped:
         if is_artifact(line):
             return self._artifact(line)
-        info, data = object_at(line, "info"), object_at(line, "data")
+        info = object_at(line, "info")
+        data = object_at(line, "data")
         name = text_at(info, "name")
         if not name:
             raise Rejected("NOT_DBT", "info.name is missing; what is read comes from: dbt --log-format json")
@@ -235,7 +238,8 @@ class Dbt:
 
     def _node(self, name: str, info: dict[str, Any], data: dict[str, Any]) -> Mapped:
         node = object_at(data, "node_info")
-        invocation, unique_id = text_at(info, "invocation_id"), text_at(node, "unique_id")
+        invocation = text_at(info, "invocation_id")
+        unique_id = text_at(node, "unique_id")
         if not invocation or not unique_id:
             if name in _RESULT_LINES or name.startswith("Log"):
                 return NOTHING  # Older versions omit the node in these lines, but NodeFinished has it.
@@ -243,7 +247,9 @@ class Dbt:
         at, precision = iso(text_at(info, "ts"), UTC)
         parent = self._keys.of("invocation", invocation)
         result = object_at(data, "run_result") or data
-        phase, reason, end = "RUNNING", "", ""
+        phase = "RUNNING"
+        reason = ""
+        end = ""
         word = text_at(node, "node_status")
         unknown: tuple[str, ...] = ()
         if name not in _OPEN_LINES:
@@ -287,7 +293,8 @@ class Dbt:
         invocation = text_at(document, "metadata", "invocation_id")
         command = self._keys.of("invocation", invocation)
         written, precision = iso(text_at(document, "metadata", "generated_at"), UTC)
-        events, unknown = [], set()
+        events = []
+        unknown = set()
         for result in results_of(document):
             phase, reason = _meaning_of(result.status) or _UNKNOWN_ENDING
             if not _meaning_of(result.status):
@@ -360,7 +367,8 @@ def _command_end(name: str, data: dict[str, Any]) -> tuple[str, str]:
 
 def _status(name: str, node: dict[str, Any], result: dict[str, Any]) -> str:
     """Return a node's final status. A successful model's result line has the database's response (`CREATE VIEW`)."""
-    said, told = text_at(result, "status"), text_at(node, "node_status")
+    said = text_at(result, "status")
+    told = text_at(node, "node_status")
     if name == "NodeFinished":
         return said
     if name == "SkippingDetails":

@@ -33,7 +33,7 @@ _WAITS = ("Suspend",)
 # message prefixes of nodes ended by a workflow stop
 _STOPPED = ("Stopped with strategy ", "workflow shutdown with strategy")
 _ZSTD = b"\x28\xb5\x2f\xfd"
-_MOST_NODES = 16_384  # This is more than the number of real nodes, at about 300 bytes each, that fit into a payload.
+_MAX_NODES = 16_384  # This is more than the number of real nodes, at about 300 bytes each, that fit into a payload.
 
 
 class Node:
@@ -70,7 +70,8 @@ def workflow(box: Box) -> State:
 def _state(box: Box) -> State:
     """Return the state of a node or of a workflow's `status` object."""
     word = text_at(box, "phase")
-    start, end = text_at(box, "startedAt"), text_at(box, "finishedAt")
+    start = text_at(box, "startedAt")
+    end = text_at(box, "finishedAt")
     if not word:
         return State("RUNNING" if start else "PENDING", start=start)
     phase, reason = phase_of(word) or ("INCONCLUSIVE" if end else "UNKNOWN", "")
@@ -95,7 +96,7 @@ def nodes_of(box: Box) -> tuple[list[Node], list[str]]:
     elif not rows and text_at(status, "offloadNodeStatusVersion"):
         unknown.append("nodes:offloaded")
     # Each node becomes an event with the workflow's labels, so many tiny nodes could expand to gigabytes.
-    if len(rows) > _MOST_NODES:
+    if len(rows) > _MAX_NODES:
         return [], ["nodes:too many"]
     nodes = {ident: row for ident, row in rows.items() if type(row) is dict}
     if len(nodes) != len(rows):

@@ -77,11 +77,13 @@ def is_plan(kind: str) -> bool:
 
 def foreign(box: Box) -> State | None:
     """Return the state of a custom resource whose kind is not in `KINDS`, or None if it follows no known convention."""
-    kind, status = text_at(box, "kind"), object_at(box, "status")
+    kind = text_at(box, "kind")
+    status = object_at(box, "status")
     group, reader = _OWN.get(kind, ("", None))
     if reader is not None and text_at(box, "apiVersion").startswith(group + "/"):
         return reader(box)
-    told, condition = _by_word(status, kind), _by_condition(status, kind)
+    told = _by_word(status, kind)
+    condition = _by_condition(status, kind)
     if told is not None and told.word.lower() in _GOING and times_of(status, {})[1]:
         return State("", told.word)  # The outcome was reported earlier, and the object is now being deleted.
     over = told is not None and told.word.lower() in OVER

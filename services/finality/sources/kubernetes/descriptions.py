@@ -68,7 +68,8 @@ def object_series(box: Box, kind: str) -> str:
     Pods get a separate series, so that no run counts twice.
     """
     metadata = object_at(box, "metadata")
-    name, namespace = text_at(metadata, "name"), text_at(metadata, "namespace")
+    name = text_at(metadata, "name")
+    namespace = text_at(metadata, "namespace")
     stem = text_at(metadata, "generateName").rstrip("-.")
     owners = rows_of(metadata, "ownerReferences")
     if kind == "Pod":
@@ -108,7 +109,8 @@ def _backup_schedule(box: Box) -> tuple[str, ...]:
 
 def node_series(workflow: Box, name: str, is_attempt: bool) -> str:
     """The workflow's series and the step, without the loop item or try number that Argo appends in parentheses."""
-    own, step = text_at(workflow, "metadata", "name"), name.partition("(")[0]
+    own = text_at(workflow, "metadata", "name")
+    step = name.partition("(")[0]
     if own and (step == own or step.startswith(own + ".")):
         step = step[len(own) + 1 :] or "entrypoint"
     series = object_series(workflow, "Workflow")
@@ -136,7 +138,8 @@ def _trigger_without_slot(metadata: Box) -> str:
 
 def placement_of(box: Box) -> tuple[dict[str, str], str]:
     """The labels node, zone, queue and image, and the time of a Pod's binding to its node. Each may be ""."""
-    labels, spec = object_at(box, "metadata", "labels"), object_at(box, "spec")
+    labels = object_at(box, "metadata", "labels")
+    spec = object_at(box, "spec")
     pod = object_at(spec, "template", "spec") or spec
     images = (text_at(container, "image") for container in rows_of(pod, "containers"))
     scheduled = conditions(object_at(box, "status"), "True").get("PodScheduled", {})
@@ -152,7 +155,8 @@ def placement_of(box: Box) -> tuple[dict[str, str], str]:
 def error_texts(box: Box) -> list[str]:
     """Return the fields that may contain an error message, the most specific first."""
     status = object_at(box, "status")
-    true, false = conditions(status, "True"), conditions(status, "False")
+    true = conditions(status, "True")
+    false = conditions(status, "False")
     rows = [row for name, row in true.items() if name.endswith(("Failed", "DisruptionTarget"))]
     rows += [false[name] for name in ("Succeeded", "Complete", "Completed") if name in false]
     texts = [*(text_at(status, *path) for path in _ERRORS), *(text_at(row, "message") for row in rows)]

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from finality.core.event import ENDED
 from finality.sources.kubernetes.status_strings import (
-    MOST_ATTEMPTS,
+    MAX_ATTEMPTS,
     Box,
     State,
     conditions,
@@ -81,17 +81,22 @@ def flink(box: Box) -> State:
     """
     status = object_at(box, "status")
     word = text_at(status, "jobStatus", "state")
-    manager, life = text_at(status, "jobManagerDeploymentStatus"), text_at(status, "lifecycleState")
+    manager = text_at(status, "jobManagerDeploymentStatus")
+    life = text_at(status, "lifecycleState")
     start = text_at(status, "jobStatus", "startTime")
     if word:
         phase, reason = _FLINK.get(word) or phase_of(word) or ("UNKNOWN", "")
         if phase in ("SUCCEEDED", "CANCELLED"):
             if life == "SUSPENDED" or text_at(box, "spec", "job", "state").lower() == "suspended":
-                phase, reason = "PAUSED", ""
+                phase = "PAUSED"
+                reason = ""
             elif life in _FLINK_CHANGES or text_at(status, "reconciliationStatus", "state") in _FLINK_CHANGES:
-                phase, reason = "RETRYING", ""
+                phase = "RETRYING"
+                reason = ""
         elif phase not in ENDED and life == "FAILED":
-            phase, reason, word = "FAILED", "ERROR", f"{word}, lifecycle FAILED"
+            phase = "FAILED"
+            reason = "ERROR"
+            word = f"{word}, lifecycle FAILED"
         over = text_at(status, "jobStatus", "updateTime") if phase in ENDED else ""
         return State(phase, clip(word, 128), reason, over, start, over)
     if life == "FAILED":
@@ -109,8 +114,10 @@ def ray(box: Box) -> State:
 
     Its deployment can fail, such as on a deadline; otherwise the job status decides.
     """
-    status, spec = object_at(box, "status"), object_at(box, "spec")
-    word, said = text_at(status, "jobDeploymentStatus"), text_at(status, "jobStatus")
+    status = object_at(box, "status")
+    spec = object_at(box, "spec")
+    word = text_at(status, "jobDeploymentStatus")
+    said = text_at(status, "jobStatus")
     start, end = times_of(status, {})
     limit = count(spec, "backoffLimit")
     phase, reason = phase_of(said) or ("", "")
@@ -119,9 +126,11 @@ def ray(box: Box) -> State:
     elif word not in _RAY:
         phase, reason = guess(word) or ("INCONCLUSIVE" if end else "UNKNOWN", "")
     elif word in _RAY_AGAIN or (phase == "FAILED" and count(status, "failed") < limit):
-        phase, reason = "PAUSED" if word.startswith("Susp") else "RETRYING", ""
+        phase = "PAUSED" if word.startswith("Susp") else "RETRYING"
+        reason = ""
     elif phase not in ENDED:
-        phase, reason = phase or _RAY[word], ""
+        phase = phase or _RAY[word]
+        reason = ""
     if phase == "FAILED":
         reason = why(text_at(status, "reason")) or "ERROR"
     over = end if phase in ENDED else ""
@@ -133,7 +142,7 @@ def ray(box: Box) -> State:
         start,
         over,
         attempt=max(count(status, "failed") + (phase != "FAILED"), 1),
-        limit=limit + 1 if limit < MOST_ATTEMPTS else 0,
+        limit=limit + 1 if limit < MAX_ATTEMPTS else 0,
     )
 
 
@@ -152,9 +161,11 @@ def spark(box: Box) -> State:
     phase, reason = _SPARK.get(word) or guess(word) or ("UNKNOWN", "")
     attempt = object_at(status, "currentAttemptSummary", "attemptInfo")
     if gone and phase not in ENDED:
-        phase, reason = "INCONCLUSIVE", ""
+        phase = "INCONCLUSIVE"
+        reason = ""
     elif not gone and phase in ENDED and _begins_again(box, word, phase, count(attempt, "restartCounter")):
-        phase, reason = "RETRYING", ""
+        phase = "RETRYING"
+        reason = ""
     at = text_at(state, "lastTransitionTime")
     return State(phase, clip(word, 128), reason, at, end=at if phase in ENDED else "", attempt=count(attempt, "id") + 1)
 
@@ -196,7 +207,8 @@ def workload(box: Box) -> State:
         if object_at(box, "spec").get("active") is False:
             phase = "PAUSED"
         return State(phase, word, at=text_at(true.get(word, {}), "lastTransitionTime"))
-    said, message = text_at(done, "reason"), text_at(done, "message").lower()
+    said = text_at(done, "reason")
+    message = text_at(done, "message").lower()
     phase = {"Succeeded": "SUCCEEDED", "Failed": "FAILED", "WorkloadSliceReplaced": "CONTINUED"}.get(said, "")
     if not phase and said in ("JobFinished", ""):
         failed = "fail" in message or "error" in message

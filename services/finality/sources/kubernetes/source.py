@@ -48,7 +48,7 @@ from finality.sources.kubernetes.descriptions import (
 )
 from finality.sources.kubernetes.state_corrections import corrected
 from finality.sources.kubernetes.states import KINDS
-from finality.sources.kubernetes.status_strings import MOST_ATTEMPTS, Box, State, guess
+from finality.sources.kubernetes.status_strings import MAX_ATTEMPTS, Box, State, guess
 from finality.sources.reading.descriptions import message_of, seconds_of, with_placement, with_trigger
 from finality.sources.reading.list_entries import map_items
 from finality.sources.reading.payload import clip, json_object, number_text, object_at, text_at
@@ -67,7 +67,7 @@ _SHAPES = (  # fields of spec or status that only one kind has, for objects that
 )
 _NOT_CUSTOM = re.compile(r"(?:(?:.*\.)?k8s\.io|[a-z]*)", re.ASCII)  # built-in API groups: core, apps, *.k8s.io
 _X_K8S = ".x-k8s.io"  # job kinds of Kubernetes subprojects
-_MOST_LABELS = 64
+_MAX_LABELS = 64
 
 
 class Kubernetes:
@@ -109,7 +109,8 @@ class Kubernetes:
             if frame and frame not in _FRAMES:
                 return Mapped((), (f"frame:{clip(frame, 64)}",))
             return self._object(inner, frame)
-        kind, items = text_at(record, "kind"), record.get("items")
+        kind = text_at(record, "kind")
+        items = record.get("items")
         if type(items) is list and (not kind or kind.endswith("List")):
             return self._list(record, kind[: -len("List")], items)
         return self._object(record, "")
@@ -216,11 +217,15 @@ class Kubernetes:
         if start and end and int(start) > int(end):
             start = ""
             unknown.append("times:end before start")
-        phase, reason, occurred = state.phase, state.reason, state.at
+        phase = state.phase
+        reason = state.reason
+        occurred = state.at
         if phase not in ENDED:
             occurred = occurred or state.start or (text_at(metadata, "creationTimestamp") if node is None else "")
             if frame == "DELETED" and phase:
-                phase, reason, occurred = "CANCELLED", "DELETED", text_at(metadata, "deletionTimestamp")
+                phase = "CANCELLED"
+                reason = "DELETED"
+                occurred = text_at(metadata, "deletionTimestamp")
         at, precision = _when(occurred)
         revision = number_text(metadata.get("resourceVersion"))
         ordered = revision != "" and int(revision) <= MAX_TIME
@@ -230,7 +235,7 @@ class Kubernetes:
             job=key,
             at=at,
             precision=precision,
-            attempt=state.attempt if state.attempt <= MOST_ATTEMPTS else 0,
+            attempt=state.attempt if state.attempt <= MAX_ATTEMPTS else 0,
             max_attempts=state.limit,
             conditions={"deleting": True} if node is None and text_at(metadata, "deletionTimestamp") else {},
             created=created,
@@ -256,7 +261,8 @@ class Kubernetes:
         owners = metadata.get("ownerReferences")
         for owner in owners if type(owners) is list else []:
             if type(owner) is dict and owner.get("controller") is True:
-                kind, uid = text_at(owner, "kind"), text_at(owner, "uid")
+                kind = text_at(owner, "kind")
+                uid = text_at(owner, "uid")
                 if uid and _is_known(kind, text_at(owner, "apiVersion").rpartition("/")[0]):
                     return self._keys.of(kind.lower(), uid)
         return ""
@@ -320,7 +326,7 @@ def _labels(metadata: Box) -> dict[str, str]:
     texts = sorted(
         (name, text) for name, text in own.items() if type(text) is str and name.isascii() and len(name) <= 320
     )
-    labels = {name: clip(text, 128) for name, text in texts[:_MOST_LABELS]}
+    labels = {name: clip(text, 128) for name, text in texts[:_MAX_LABELS]}
     if text_at(metadata, "namespace"):
         labels["namespace"] = clip(text_at(metadata, "namespace"), 256)
     return labels

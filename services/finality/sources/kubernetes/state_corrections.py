@@ -51,7 +51,8 @@ def _retries(spec: Box, status: Box) -> int:
 
 def _was_stopped(pod: Box, state: State) -> bool:
     """Whether the Pod's deletion ended it. An eviction, a lack of memory and an earlier failure remain failures."""
-    metadata, status = object_at(pod, "metadata"), object_at(pod, "status")
+    metadata = object_at(pod, "metadata")
+    status = object_at(pod, "status")
     deadline = iso(text_at(metadata, "deletionTimestamp"))[0]
     if not deadline or text_at(status, "reason") or "DisruptionTarget" in conditions(status, "True"):
         return False

@@ -17,7 +17,7 @@ from collections.abc import Callable
 
 from finality.sources.kubernetes.operators import flink, ray
 from finality.sources.kubernetes.status_strings import (
-    MOST_ATTEMPTS,
+    MAX_ATTEMPTS,
     Box,
     State,
     code,
@@ -51,16 +51,18 @@ _TIMED_OUT = "the PipelineRun it belongs to has timed out."
 
 def job(box: Box) -> State:
     """Return the state of a batch/v1 Job. Its attempts are the failed pods plus the running or successful one."""
-    status, spec = object_at(box, "status"), object_at(box, "spec")
+    status = object_at(box, "status")
+    spec = object_at(box, "spec")
     true = conditions(status, "True")
-    failed, active = count(status, "failed"), count(status, "active")
+    failed = count(status, "failed")
+    active = count(status, "active")
     limit = spec.get("backoffLimit")
     start = text_at(status, "startTime")
     plain = State(
         "PENDING",
         start=start,
         attempt=max(failed + (1 if active else 0), 1),
-        limit=limit + 1 if type(limit) is int and 0 <= limit < MOST_ATTEMPTS else 0,
+        limit=limit + 1 if type(limit) is int and 0 <= limit < MAX_ATTEMPTS else 0,
         metrics={f"pods_{name}": str(count(status, name)) for name in ("active", "failed", "succeeded")}
         if status
         else {},
@@ -68,7 +70,8 @@ def job(box: Box) -> State:
     if "Failed" in true and "Complete" in true:
         return plain._replace(phase="INCONCLUSIVE", word="Complete+Failed", reason="CONTRADICTION")
     if "Failed" in true:
-        at, reason = text_at(true["Failed"], "lastTransitionTime"), code(text_at(true["Failed"], "reason"))
+        at = text_at(true["Failed"], "lastTransitionTime")
+        reason = code(text_at(true["Failed"], "reason"))
         return plain._replace(phase="FAILED", word="Failed", reason=reason or "ERROR", at=at, end=at)
     done = text_at(status, "completionTime")
     # Kubernetes sets `completionTime` only on success.
@@ -123,14 +126,15 @@ def pod(box: Box) -> State:
 
 def tekton(box: Box) -> State:
     """Return the state of a Tekton PipelineRun, TaskRun or CustomRun from its `Succeeded` condition."""
-    status, spec = object_at(box, "status"), object_at(box, "spec")
+    status = object_at(box, "status")
+    spec = object_at(box, "spec")
     tried = status.get("retriesStatus")
     retries = spec.get("retries")
     plain = State(
         "PENDING",
         start=text_at(status, "startTime"),
         attempt=(len(tried) if type(tried) is list else 0) + 1,
-        limit=retries + 1 if type(retries) is int and 0 < retries < MOST_ATTEMPTS else 0,
+        limit=retries + 1 if type(retries) is int and 0 < retries < MAX_ATTEMPTS else 0,
     )
     for value in ("True", "False", "Unknown"):
         row = conditions(status, value).get("Succeeded")

@@ -19,7 +19,7 @@ from finality.sources.reading.list_entries import rows_of
 from finality.sources.reading.payload import clip, number_text, object_at, text_at
 
 __all__ = [
-    "MOST_ATTEMPTS",
+    "MAX_ATTEMPTS",
     "OVER",
     "WORDS",
     "Box",
@@ -36,7 +36,7 @@ __all__ = [
 ]
 
 Box = dict[str, Any]
-MOST_ATTEMPTS = 10**6  # A larger limit means "retry forever".
+MAX_ATTEMPTS = 10**6  # A larger limit means "retry forever".
 
 
 class State(NamedTuple):

@@ -169,10 +169,8 @@ class Slurm:
         if is_title(value):
             return NOTHING
         line = text_of(value).rstrip("\r\n")
-        found, doubts = (
-            self._account(cells_of(line, titles_of(headers)), self._zone, run_in(headers)),
-            doubts_of(headers),
-        )
+        found = self._account(cells_of(line, titles_of(headers)), self._zone, run_in(headers))
+        doubts = doubts_of(headers)
         return Mapped(found.events, doubts + found.unknown) if doubts else found
 
     def before_4(self) -> Slurm:
@@ -201,7 +199,8 @@ class Slurm:
         told = {name: _time(row.get(name, ""), zone) for name in _TIMES}
         is_over = told["End"].seconds or told["End"].fault
         phase, reason = _STATES.get(state, ("INCONCLUSIVE" if is_over else "UNKNOWN", ""))
-        start, end = told["Start"].at, told["End"].at
+        start = told["Start"].at
+        end = told["End"].at
         ran = row.get("NodeList") != "None assigned" and phase != "PENDING"
         if not ran or (end and start and int(start) > int(end)):
             start = ""
@@ -334,7 +333,8 @@ def _order(told: dict[str, _Time], phase: str, passed: int, is_certain: bool) ->
     The epoch is in seconds for ambiguous times and in milliseconds otherwise, so that ambiguous times never outrank
     known ones.
     """
-    submitted, started = told["Submit"].seconds, told["Start"].seconds if phase != "PENDING" else 0
+    submitted = told["Submit"].seconds
+    started = told["Start"].seconds if phase != "PENDING" else 0
     ended = told["End"].seconds if phase in ENDED else 0
     at = max(submitted, started, ended)
     if not at:
@@ -398,7 +398,8 @@ def _memory(text: str) -> Mapping[str, str]:
     amount = Decimal(match[1]) * _MEGABYTES[match[2]]
     per = {"n": "node", "c": "cpu", None: ""}[match[3]]
     if amount >= _PER_CPU and match[2] == "M":
-        amount, per = amount - _PER_CPU, "cpu"
+        amount = amount - _PER_CPU
+        per = "cpu"
     if not per or amount != amount.to_integral_value() or amount >= 10**18:
         return {}
     return {f"requested_mb_per_{per}": str(int(amount))}

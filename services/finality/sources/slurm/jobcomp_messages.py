@@ -40,8 +40,10 @@ def messages_of(lines: Iterator[Reading]) -> Iterator[Reading]:
 
 def row_of(record: dict[str, Any]) -> dict[str, str] | None:
     """Convert a message to a `sacct` row, so that both give the same event. Return None if it covers several jobs."""
-    task, array = number_text(record.get("array_task_id")), number_text(record.get("array_job_id"))
-    part, whole = number_text(record.get("het_job_offset")), number_text(record.get("het_job_id"))
+    task = number_text(record.get("array_task_id"))
+    array = number_text(record.get("array_job_id"))
+    part = number_text(record.get("het_job_offset"))
+    whole = number_text(record.get("het_job_id"))
     ident = number_text(record.get("jobid"))
     if ident and array not in ("", "0"):
         if not task:

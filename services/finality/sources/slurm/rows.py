@@ -102,7 +102,7 @@ _FLOAT_IDS = "ids such as 50101.0 are read as step 0, but pandas or a spreadshee
 _NO_ROW = re.compile(rb"[,;\t ]+|sep=.")  # lines that spreadsheets add: empty rows and the delimiter declaration
 _DASHES = re.compile(rb"-+(?: +-+)+\s*")
 _FIRST_JOB = re.compile(_JOB.encode() + rb"\Z", re.ASCII)
-_MOST_SURPLUS = 1000  # the maximum number of separators inside the free-text cells of one row
+_MAX_SURPLUS = 1000  # the maximum number of separators inside the free-text cells of one row
 _TITLE_BYTES = 8192
 
 
@@ -210,7 +210,7 @@ def _joined(cells: list[str], titles: Titles) -> list[str]:
     if len(free) == 1:
         begin = names.index(free.pop())
         return [*cells[:begin], separator.join(cells[begin : begin + surplus + 1]), *cells[begin + surplus + 1 :]]
-    if surplus > _MOST_SURPLUS or not free:
+    if surplus > _MAX_SURPLUS or not free:
         return cells
     behind: list[set[int]] = [{0}]
     for place, name in enumerate(names):

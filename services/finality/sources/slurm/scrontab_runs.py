@@ -7,9 +7,11 @@ A completion message that contains the batch script needs no preceding message, 
 Slurm moves every new submission of such a job to the next scheduled time, so each submission is a run.
 
 A row begins a new run if it was submitted within five seconds of the previous run's end and became eligible later, on a
-whole minute. Without the column `Eligible`, it begins one if the previous row completed, or if that row failed and the
-job is known to recur or waited more than five minutes. Up to 200,000 other jobs may lie between two runs. In a file,
-messages without a script are compared like rows.
+whole minute. The previous row must have completed, failed or been cancelled. A wait of exactly 121 seconds counts as a
+requeue, unless that row completed or the job is known to recur. Without the column `Eligible`, a row that was submitted
+in those five seconds begins a run if the previous row completed, or if that row failed and the job is known to recur or
+waited more than five minutes. Up to 200,000 other jobs may lie between two runs. In a file, messages without a script
+are compared like rows.
 """
 
 from __future__ import annotations
@@ -53,7 +55,8 @@ class RecurringRuns:
     def run_of(self, row: Mapping[str, str]) -> str:
         """The submission time of the run that a row belongs to, as printed, or "" for a job's first run."""
         number, _, step = (row.get("JobID") or row.get("JobIDRaw", "")).partition(".")
-        job, submit = (row.get("Cluster", ""), number), _seconds(row.get("Submit", ""))
+        job = (row.get("Cluster", ""), number)
+        submit = _seconds(row.get("Submit", ""))
         last = self._last.get(job)
         if step:
             return last.run if last else ""

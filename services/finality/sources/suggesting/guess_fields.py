@@ -71,7 +71,7 @@ _SCHEDULED = re.compile(
     "(auto)?schedul(e|ed|er)(trigger|run)?|cron|timer(trigger)?|timetable|periodic|tumblingwindow.*"
 )
 _MANUAL = re.compile("manual(ly)?(trigger(ed)?|run)?|user|ui|web|adhoc|ondemand|onetime|runnow|workflowdispatch")
-_MOST_VALUES = 12
+_MAX_VALUES = 12
 
 
 class Guess:
@@ -424,7 +424,7 @@ def find_trigger(columns: Sequence[Column]) -> Trigger | None:
     """The trigger, or None if no column names a schedule as the cause of some runs."""
     for column in columns:
         texts = column.texts
-        if _COLUMN.search(plain_name(column.path)) and len(texts) <= _MOST_VALUES:
+        if _COLUMN.search(plain_name(column.path)) and len(texts) <= _MAX_VALUES:
             known = {
                 text: _meaning(text) for text in texts if text.isprintable() and "*" not in text and len(text) < 64
             }

@@ -13,7 +13,7 @@ from finality.core.event import ENDED, Event, is_time
 
 __all__ = ["RunIdentity"]
 
-_MOST_FACTS = 16  # the maximum number of observations kept per job
+_MAX_FACTS = 16  # the maximum number of observations kept per job
 _SLACK = 60 * 10**9  # Clocks differ, and some systems correct a time afterwards.
 _REPEATED = 3_600 * 10**9  # A second report of a success within this time is taken for the same one.
 
@@ -42,7 +42,7 @@ class RunIdentity:
         """Record one event."""
         facts = self._facts.setdefault(event.job, set())
         has_ended = event.phase in ENDED
-        if (has_ended or event.phase == "RUNNING") and len(facts) < (2 if has_ended else 1) * _MOST_FACTS:
+        if (has_ended or event.phase == "RUNNING") and len(facts) < (2 if has_ended else 1) * _MAX_FACTS:
             at = 0 if event.snapshot or event.deleted else _time(event.at)
             start = _time(event.start) or (0 if has_ended else at)
             end = (_time(event.end) or at) if has_ended else 0

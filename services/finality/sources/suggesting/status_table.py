@@ -14,8 +14,8 @@ from finality.sources.declared.mapping import Declared
 __all__ = ["status_table"]
 
 _TITLES = ("status", "count", "phase", "example")
-_MOST_ROWS = 40
-_MOST_CHARACTERS = 60  # in one cell
+_MAX_ROWS = 40
+_MAX_CHARACTERS = 60  # in one cell
 _NO_FAILURE = "# CHECK: no sample shows a failure. Add a failed run to the samples, to see how the draft reads it."
 
 
@@ -33,16 +33,16 @@ def status_table(source: Declared, samples: Sequence[dict[str, Any]], has_unread
         return []
     rows = [
         (_cell(word), str(count), phase, _cell(parse_job_key(examples[word, phase]).id))
-        for (word, phase), count in counts.most_common(_MOST_ROWS)
+        for (word, phase), count in counts.most_common(_MAX_ROWS)
     ]
     widths = [max(map(len, column)) for column in zip(_TITLES, *rows, strict=True)]
     lines = [f"#   {'  '.join(map(str.ljust, row, widths))}".rstrip() for row in (_TITLES, *rows)]
-    if len(counts) > _MOST_ROWS:
-        lines.append(f"#   and {len(counts) - _MOST_ROWS:,} more")
+    if len(counts) > _MAX_ROWS:
+        lines.append(f"#   and {len(counts) - _MAX_ROWS:,} more")
     has_failure = has_unread_failure or any(phase == "FAILED" for _, phase in counts)
     return ["#", *lines, "#", *([] if has_failure else [_NO_FAILURE])]
 
 
 def _cell(text: str) -> str:
     """Return a text that cannot end the comment."""
-    return "".join(letter if letter.isprintable() else "?" for letter in text[:_MOST_CHARACTERS]) or "-"
+    return "".join(letter if letter.isprintable() else "?" for letter in text[:_MAX_CHARACTERS]) or "-"

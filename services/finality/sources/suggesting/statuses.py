@@ -53,7 +53,7 @@ ERROR = re.compile("(error|exception|failure)(result|info|details?)?(message|msg
 NO_ERROR = ("none", "-", "n/a", "false")
 _PREFIX = re.compile("job|task|run|build|workflow|pipeline|execution|condition|status|state")
 _MAX_WORDS = 100
-_MOST_NAMED = 4
+_MAX_NAMED = 4
 _EXIT_CODES = ("exitcode", "returncode", "rc", "retcode", "exitvalue")
 _FLAG = re.compile("(?:is|was|has)?(?:(success|successful|succeeded|ok|passed)|failed|failure|error|errored)(?:flag)?")
 _TRUTHS = (("true", "false"), ("t", "f"), ("yes", "no"), ("y", "n"), ("1", "0"))
@@ -151,7 +151,7 @@ def find_status(columns: list[Column], count: int) -> Status | None:
     unused = tuple(one for one in results if one not in status.columns)
     if not unused:
         return status
-    paths = ", ".join(one.path for one in unused[:_MOST_NAMED])
+    paths = ", ".join(one.path for one in unused[:_MAX_NAMED])
     hint = f"# CHECK: {paths} may give a run's result. If so, map phase from there."
     return status._replace(lines=[hint, *status.lines], unused=unused)
 

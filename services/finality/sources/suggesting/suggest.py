@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from itertools import islice
 from pathlib import Path
@@ -13,6 +13,7 @@ import orjson
 from msgspec.structs import replace
 
 from finality.core.errors import Rejected, UsageError
+from finality.core.event import ENDED, Event, is_time
 from finality.sources.base import Reading
 from finality.sources.declared.csv_tables import Table
 from finality.sources.declared.decoded_to_json import as_json
@@ -28,14 +29,13 @@ from finality.sources.suggesting.columns import columns_of, keyed_in, lists_in, 
 from finality.sources.suggesting.guess_fields import Guess
 from finality.sources.suggesting.id_uniqueness import RunIdentity
 from finality.sources.suggesting.matching_preset import preset_for
-from finality.sources.suggesting.split_runs import SplitRuns
 from finality.sources.suggesting.status_table import status_table
 
 __all__ = ["MAX_SAMPLES", "name_from", "suggest_for_file", "suggest_source"]
 
 MAX_SAMPLES = 1_000
 _MAX_BYTES = 16 << 20
-_MOST_PARTS = 4  # the maximum number of columns in a composite ID
+_MAX_PARTS = 4  # the maximum number of columns in a composite ID
 # This share of IDs must be reused before a time is added to the ID, because a few reuses are just restarts.
 _OFTEN = 0.2
 
@@ -232,7 +232,7 @@ def _best_id(guess: Guess, samples: Sequence[dict[str, Any]], is_csv: bool) -> _
     def tried(paths: tuple[str, ...]) -> _Trial:
         source = _compiled(guess.with_id(paths).lines(is_csv))
         identity = RunIdentity()
-        splits = SplitRuns()
+        splits = _SplitRuns()
         rejected = 0
         for row, sample in enumerate(samples):
             try:
@@ -259,7 +259,7 @@ def _best_id(guess: Guess, samples: Sequence[dict[str, Any]], is_csv: bool) -> _
         return min(found, key=lambda one: one.merged / one.jobs, default=None)
 
     others, subjects, qualifiers, times = guess.alternatives()
-    while best.merged and len(best.paths) < _MOST_PARTS:
+    while best.merged and len(best.paths) < _MAX_PARTS:
         is_often = best.merged >= _OFTEN * best.jobs
         options: list[tuple[str, ...]] = [(path,) for path in others if best is first]
         options += [(path, *best.paths) for path in subjects if path not in best.paths]
@@ -269,3 +269,43 @@ def _best_id(guess: Guess, samples: Sequence[dict[str, Any]], is_csv: bool) -> _
             break
         best = better
     return best
+
+
+class _SplitRuns:
+    """Tells whether a finer ID splits the records of one run into several jobs."""
+
+    def __init__(self) -> None:
+        self._ended: set[str] = set()
+        self._endings: defaultdict[str, list[Event]] = defaultdict(list)
+        self._open: list[tuple[str, Event, bool]] = []
+
+    def take(self, group: str, event: Event, has_end_time: bool) -> None:
+        """Record an event. `group` is the coarser ID, and `has_end_time` describes the event's record."""
+        if event.phase in ENDED:
+            self._ended.add(event.job)
+            self._endings[group].append(event)
+        else:
+            self._open.append((group, event, has_end_time))
+
+    def count(self) -> int:
+        """Count the jobs that stay open although their run may have ended under another ID.
+
+        A run that is really still open does not count.
+        """
+        split = {
+            event.job
+            for group, event, has_end_time in self._open
+            if event.job not in self._ended
+            and any(has_end_time or _may_end(ending, event) for ending in self._endings[group])
+        }
+        return len(split)
+
+
+def _may_end(ending: Event, opened: Event) -> bool:
+    """Whether the times allow an ending to belong to the run of an open event."""
+    beginnings = ((ending.created, opened.created), (ending.start, opened.start))
+    known = [one == other for one, other in beginnings if one and other]
+    if known:
+        return any(known)
+    end = ending.end or ending.at
+    return not (is_time(end) and is_time(opened.at)) or int(end) >= int(opened.at)

@@ -12,7 +12,7 @@ from finality.core.errors import UsageError
 from finality.core.vote_signatures import is_key, is_signed
 from finality.verify.drill_report.journal import Journal
 from finality.verify.drill_report.measurements import compute
-from finality.verify.drill_report.read_report_folder import MOST_OF_REPORT, Folder
+from finality.verify.drill_report.read_report_folder import MAX_REPORT_BYTES, Folder
 
 __all__ = ["check_report"]
 
@@ -47,7 +47,7 @@ def check_report(folder: Path, key: str) -> dict[str, Any]:
     if not is_key(key):
         raise UsageError("the public key must be 64 lower-case hex digits; get it from the report's signer")
     place = Folder(folder)
-    packed = place.document("report.json", MOST_OF_REPORT)
+    packed = place.document("report.json", MAX_REPORT_BYTES)
     if packed is None:
         raise UsageError(f"{folder} has no report.json; specify the folder of a drill report")
     report = _read(folder / "report.json", packed)

@@ -20,13 +20,13 @@ from typing import Any
 
 from finality.core.errors import DependencyError, Failed, UsageError
 
-__all__ = ["MOST_BYTES", "MOST_FILES", "MOST_LINES", "MOST_OF_LINE", "MOST_OF_REPORT", "Folder"]
+__all__ = ["MAX_BYTES", "MAX_FILES", "MAX_LINES", "MAX_LINE_BYTES", "MAX_REPORT_BYTES", "Folder"]
 
-MOST_OF_REPORT = 16 * 2**20  # bytes of report.json
-MOST_OF_LINE = 16 * 2**20  # bytes of one decompressed line of a raw file
-MOST_LINES = 20_000_000  # in all raw files
-MOST_BYTES = 32 * 2**30  # in all raw files, decompressed
-MOST_FILES = 1_000
+MAX_REPORT_BYTES = 16 * 2**20  # bytes of report.json
+MAX_LINE_BYTES = 16 * 2**20  # bytes of one decompressed line of a raw file
+MAX_LINES = 20_000_000  # in all raw files
+MAX_BYTES = 32 * 2**30  # in all raw files, decompressed
+MAX_FILES = 1_000
 
 
 class Folder:
@@ -76,8 +76,8 @@ class Folder:
                     continue
                 is_sound = shown == inner and entry.is_file(follow_symlinks=False)
                 (self.files if is_sound else self.odd).add(shown)
-                if len(self.files) + len(self.odd) > MOST_FILES:
-                    raise UsageError(f"{self._path / 'raw'} has more than the limit of {MOST_FILES} files")
+                if len(self.files) + len(self.odd) > MAX_FILES:
+                    raise UsageError(f"{self._path / 'raw'} has more than the limit of {MAX_FILES} files")
 
     def sha256(self, name: str) -> str:
         """Return the SHA-256 of a file as stored, in hex."""
@@ -94,7 +94,7 @@ class Folder:
             with io.BufferedReader(packed, 2**18) as lines:
                 for number in count(1):
                     try:
-                        line = lines.readline(MOST_OF_LINE + 1)
+                        line = lines.readline(MAX_LINE_BYTES + 1)
                     except (OSError, EOFError, zlib.error):
                         raise Failed(f"{name}, line {number}: cannot be decompressed") from None
                     if not line:
@@ -109,10 +109,10 @@ class Folder:
     def _count(self, name: str, number: int, size: int) -> None:
         self._lines += 1
         self._bytes += size
-        if size > MOST_OF_LINE:
-            raise UsageError(f"{name}, line {number}: is longer than the limit of {MOST_OF_LINE} bytes")
-        if self._lines > MOST_LINES or self._bytes > MOST_BYTES:
-            limits = f"{MOST_LINES} records or {MOST_BYTES >> 30} GiB"
+        if size > MAX_LINE_BYTES:
+            raise UsageError(f"{name}, line {number}: is longer than the limit of {MAX_LINE_BYTES} bytes")
+        if self._lines > MAX_LINES or self._bytes > MAX_BYTES:
+            limits = f"{MAX_LINES} records or {MAX_BYTES >> 30} GiB"
             raise UsageError(f"{name}, line {number}: the raw files exceed the limit of {limits}")
 
     def _open(self, name: str) -> io.BufferedReader:

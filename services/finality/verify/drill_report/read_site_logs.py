@@ -23,7 +23,7 @@ from finality.verify.refold.validate_records import Input, Log, LogRow, accept_l
 
 __all__ = ["Chain", "Partition", "Site"]
 
-MOST_DIGESTED = 300_000_000  # limits the work, because the untrusted genesis sets the digest interval
+MAX_DIGESTED = 300_000_000  # limits the work, because the untrusted genesis sets the digest interval
 TakeEntry = Callable[[bytes], None]
 _HASH = 32  # bytes
 
@@ -75,11 +75,11 @@ class Site:
         self._digested = 0
 
     def count_digest(self, entry: bytes) -> None:
-        """Count the items of a digest that the refold computed. Raises `UsageError` beyond `MOST_DIGESTED`."""
+        """Count the items of a digest that the refold computed. Raises `UsageError` beyond `MAX_DIGESTED`."""
         self._digested += json.loads(entry).get("items", 0)
-        if self._digested > MOST_DIGESTED:
+        if self._digested > MAX_DIGESTED:
             where = f"{self.home[0]}, generation {self.home[1]}"
-            raise UsageError(f"the input of {where} requests digests of more than the limit of {MOST_DIGESTED} items")
+            raise UsageError(f"the input of {where} requests digests of more than the limit of {MAX_DIGESTED} items")
 
 
 class Partition:

@@ -12,7 +12,7 @@ import json
 from typing import Any
 
 from finality.verify.refold.attempts.collect_reports import keep_reports, needs_reports, reports_of_event
-from finality.verify.refold.attempts.run import Run
+from finality.verify.refold.attempts.run import AttemptedRun
 from finality.verify.refold.hashing import canonical
 from finality.verify.refold.job_description import Description
 from finality.verify.refold.latest_metric_values import OWN_PREFIX, Table
@@ -93,7 +93,7 @@ class Job:
         self.restart: str | None = None
         self.tables: tuple[Table, Table] | None = None  # its metrics and labels
         self.is_v5 = False
-        self.run: Run | None = None  # its reports, once it keeps them
+        self.run: AttemptedRun | None = None  # its reports, once it keeps them
         self._shown_labels: dict[str, tuple[Order, str, bool]] = {}
         seen = Evidence()
         self._facts: tuple[Evidence, Description] | None = (seen, Description((), seen))  # None while it is packed
@@ -227,7 +227,7 @@ class Job:
             self._apply_values(seen)
         return before != (seen.order, seen.rivals)
 
-    def _take_reports(self, run: Run, event: dict[str, Any], one: Observation) -> None:
+    def _take_reports(self, run: AttemptedRun, event: dict[str, Any], one: Observation) -> None:
         seen = self.evidence
         for report in reports_of_event(event, one, self._read_labels(event)):
             run.reports.add(report)

@@ -24,7 +24,7 @@ from finality.core.errors import DependencyError, Fenced, IntegrityFault
 from finality.core.interfaces import Appender, Clock, End, RecordReader, StepHook, unread_of
 from finality.core.log.accept_input import Home
 from finality.core.log.partition_copy import Copy, InputTail, LogTail, rebuild_advice
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.plurals import counted
 from finality.core.progress import Work
 from finality.core.records import Out, Record
@@ -270,18 +270,18 @@ class Copier:
             return self._options.poll_s
         return self._options.quiet_s
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the service's metrics."""
         now = self._ports.clock.monotonic_ns()
         found = []
         for partition, lane in dict(self._lanes).items():
             place = str(partition)
             for topic, flow in (("input", lane.input), ("log", lane.log)):
-                found.append(Figure("finality_copied_records", flow.copy.target.place, (topic, place)))
+                found.append(MetricSample("finality_copied_records", flow.copy.target.place, (topic, place)))
                 if (lacks := flow.lacks()) is not None:
-                    found.append(Figure("finality_copy_lag_records", lacks, (topic, place)))
+                    found.append(MetricSample("finality_copy_lag_records", lacks, (topic, place)))
             since = min(lane.input.fresh.at, lane.log.fresh.at)
-            found.append(Figure("finality_copy_age_seconds", (now - since) / 1e9, (place,)))
+            found.append(MetricSample("finality_copy_age_seconds", (now - since) / 1e9, (place,)))
         return found
 
     def work(self) -> list[Work]:

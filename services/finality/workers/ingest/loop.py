@@ -38,7 +38,7 @@ from finality.core.interfaces import (
 )
 from finality.core.log.accept_input import Home
 from finality.core.log.control_topic import ControlLog
-from finality.core.metrics import Figure, Spread
+from finality.core.metrics import MetricSample, Spread
 from finality.core.progress import Work
 from finality.core.records import Headers
 from finality.sources.base import Source
@@ -204,17 +204,17 @@ class Ingest:
             self._commit()
         return read
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the service's metrics."""
         names = {"records": "records", "events": "events", "rejected": "rejected", "unknown": "unknown_words"}
-        found = [Figure(f"finality_source_{name}_total", self.counts[key]) for key, name in names.items()]
+        found = [MetricSample(f"finality_source_{name}_total", self.counts[key]) for key, name in names.items()]
         found += [
-            Figure("finality_source_lag_records", lag, (place.topic, str(place.partition)))
+            MetricSample("finality_source_lag_records", lag, (place.topic, str(place.partition)))
             for place, lag in self._reader.unread().items()
         ]
-        found.append(Figure("finality_source_accelerated_records_total", self.counts["accelerated"]))
-        found.append(Figure("finality_ingest_seconds", self._times))
-        return [*found, *self._rates.figures(), Figure("finality_unacknowledged_records", self._open)]
+        found.append(MetricSample("finality_source_accelerated_records_total", self.counts["accelerated"]))
+        found.append(MetricSample("finality_ingest_seconds", self._times))
+        return [*found, *self._rates.metrics(), MetricSample("finality_unacknowledged_records", self._open)]
 
     def work(self, unread: Callable[[int], list[Work]]) -> list[Work]:
         """Return the due work for the watchdog. `unread` gives that of the source topics; see `KafkaLagWatch.work`."""

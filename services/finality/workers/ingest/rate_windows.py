@@ -10,7 +10,7 @@ from collections import OrderedDict
 from collections.abc import Iterable, Mapping
 
 from finality.core.interfaces import RawRecord, SourcePartition
-from finality.core.metrics import Figure, by_label
+from finality.core.metrics import MetricSample, by_label
 from finality.core.records import ADMITTED
 from finality.core.results.dead_letter import REPLAY
 
@@ -56,6 +56,6 @@ class RateWindows:
                 windows.popitem(last=False)
         return ""
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the metric that counts the rejected events of each rate-limited tenant."""
         return list(by_label("finality_tenant_limited_events_total", self.limited))

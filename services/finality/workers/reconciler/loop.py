@@ -40,7 +40,7 @@ from finality.core.interfaces import (
     StepHook,
 )
 from finality.core.log.control_topic import ControlLog
-from finality.core.metrics import Figure, Spread, by_label
+from finality.core.metrics import MetricSample, Spread, by_label
 from finality.core.progress import Work
 from finality.core.quorum.replica import Replica
 from finality.core.quorum.votes import (
@@ -201,16 +201,16 @@ class Reconciler:
             self._end_round(now)
         return read
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """Return the service's metrics."""
         now = self._ports.clock.monotonic_ns()
         found = [
-            Figure("finality_fold_seconds", self._fold_times),
-            Figure("finality_quorum_seconds", self._voting.times),
+            MetricSample("finality_fold_seconds", self._fold_times),
+            MetricSample("finality_quorum_seconds", self._voting.times),
         ]
         found += by_label("finality_alerts", self._open_alerts)
         for place in self._places.values():
-            found += place.figures(now)
+            found += place.metrics(now)
         return found
 
     def work(self, reading: list[Work]) -> list[Work]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from finality.core.log.accept_input import Home
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.quorum.votes import PartitionView
 from finality.workers.reconciler.failover import Succession
 from finality.workers.reconciler.flusher import Flusher
@@ -89,7 +89,7 @@ class PartitionContext:
         replica = self.seat.replica
         return self.seat.role is Role.LEADER or replica.home not in (active, replica.tip.active, replica.input.active)
 
-    def figures(self, now: int) -> list[Figure]:
+    def metrics(self, now: int) -> list[MetricSample]:
         """Return the partition's metrics. `now` is in monotonic ns."""
         replica = self.seat.replica
         state = replica.fold.state
@@ -112,10 +112,12 @@ class PartitionContext:
             moving = self.clocks.moving(now)
             found["finality_voters_alive"] = sum(voter in moving for voter in voters.voters)
             found["finality_voters_needed"] = voters.quorum
-        figures = [Figure(name, value, (str(replica.partition),)) for name, value in found.items()]
-        figures.append(
-            Figure("finality_accelerator", int((fast := replica.fold.fast) is not None), (str(replica.partition),))
+        samples = [MetricSample(name, value, (str(replica.partition),)) for name, value in found.items()]
+        samples.append(
+            MetricSample(
+                "finality_accelerator", int((fast := replica.fold.fast) is not None), (str(replica.partition),)
+            )
         )
         for path, count in () if fast is None else (("accelerator", fast.accelerated), ("python", fast.fallbacks)):
-            figures.append(Figure("finality_folded_events_total", count, (str(replica.partition), path)))
-        return figures + state.tenants.figures(replica.partition)
+            samples.append(MetricSample("finality_folded_events_total", count, (str(replica.partition), path)))
+        return samples + state.tenants.metrics(replica.partition)

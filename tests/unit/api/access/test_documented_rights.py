@@ -7,7 +7,7 @@ from pathlib import Path
 ROOT = Path(__file__).parents[4]
 
 
-def test_the_roles_name_their_unexpected_routes():
+def test_role_table_lists_the_non_obvious_routes():
     text = (ROOT / "docs/operate/API-ACCESS.md").read_text()
     assert re.search(r"^\| `reader` .*/opa/status", text, re.MULTILINE)
     assert re.search(r"^\| `producer` .*/agent-reports", text, re.MULTILINE)

@@ -67,7 +67,7 @@ def say_alerts(gate: GateCase) -> None:
     alert.add(problem(1, gate.now // 10**6), gate.now // 10**6, HOUR)
     silence = Silence("acme", "*", "new disks of acme", "me", 1, 0, "22:00", "UTC", HOUR)
     for kind, says in ((ALERT, alert), (SILENCE, silence)):
-        gate.kept.notes.say(note_key(kind, "1"), msgspec.to_builtins(says), gate.now)
+        gate.kept.notes.put_note(note_key(kind, "1"), msgspec.to_builtins(says), gate.now)
     gate.keeper.step()
 
 
@@ -76,7 +76,7 @@ def door(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Door]:
     gate = GateCase()
     case = ApiCase(tmp_path_factory.mktemp("index"), model_events())
     case.read()
-    case.visitor = gate.gate.visitor  # type: ignore[method-assign]
+    case.principal = gate.gate.principal  # type: ignore[method-assign]
     outbox = Outbox({}, Names(), lambda: "")
     say_alerts(gate)
     for routes in (
@@ -97,7 +97,7 @@ def refused(answer: Any, status: int) -> bool:
     return (answer.status_code, answer.headers["content-type"]) == (status, PROBLEM)
 
 
-def test_who_shows_nothing_that_counts_is_let_in_nowhere(door: Door) -> None:
+def test_every_protected_route_rejects_missing_or_invalid_credentials(door: Door) -> None:
     ended: Made = door.gate.add("admin", None)
     session = door.gate.gate.sign_in(ended.text)
     assert session is not None
@@ -115,14 +115,14 @@ def test_who_shows_nothing_that_counts_is_let_in_nowhere(door: Door) -> None:
                 assert refused(answer, 401), (method, path, answer.text)
 
 
-def test_a_producer_sees_nothing(door: Door) -> None:
+def test_producer_token_is_rejected_outside_the_intake_routes(door: Door) -> None:
     text = door.gate.add("producer", None).text
     for method, path in door.operations:
         if (method, path) not in OPEN_TO_ALL | LINEAGE and "{source}" not in path:
             assert refused(door.ask(method, path, text), 401), (method, path)
 
 
-def test_a_reader_changes_nothing(door: Door) -> None:
+def test_reader_token_is_forbidden_on_operator_routes(door: Door) -> None:
     reader = door.gate.add("reader", None).text
     operator = door.gate.add("operator", None).text
     assert set(door.operations) >= FOR_OPERATORS
@@ -133,7 +133,7 @@ def test_a_reader_changes_nothing(door: Door) -> None:
     assert others - OPEN_TO_ALL <= FOR_OPERATORS, "whatever else changes something needs its line above"
 
 
-def test_another_tenants_jobs_leave_no_trace(door: Door) -> None:
+def test_no_route_leaks_jobs_of_another_tenant(door: Door) -> None:
     """Neither in text nor by a count: the API says the same as one that has no jobs at all."""
     own = door.gate.add("admin", ("acme",)).text
     foreign = door.gate.add("admin", ("other",)).text

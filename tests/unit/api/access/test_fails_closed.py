@@ -26,7 +26,7 @@ from finality.kafka.notes_topic import NotesAbsent
 from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import Context, Site
 from support.api.gate_case import DAY_NS, GateCase
-from support.api.kept_notes import KeptNotes
+from support.api.kept_notes import InMemoryNotes
 from support.waiting import until
 
 LOCAL = {"host": "127.0.0.1:8080"}
@@ -34,8 +34,8 @@ WWW_DATA = 33
 
 
 def is_open(gate: Gate, headers: dict[str, str] = LOCAL) -> bool:
-    assert gate.visitor(headers, {}) == gate.sender(headers)
-    return gate.visitor(headers, {}) == EVERYBODY
+    assert gate.principal(headers, {}) == gate.sender(headers)
+    return gate.principal(headers, {}) == EVERYBODY
 
 
 def restarted(case: GateCase, days: int) -> Gate:
@@ -59,7 +59,7 @@ def test_anonymous_access_does_not_return_after_the_last_token(ending: str) -> N
         assert "finality api token add" in gate.advice
     assert not any(key.startswith(b"token") for key in case.kept.notes.lacking("new", case.now)), "compacted away"
     again = case.add("admin", None)
-    assert case.gate.visitor({"authorization": f"Bearer {again.text}"}, {}) is not None
+    assert case.gate.principal({"authorization": f"Bearer {again.text}"}, {}) is not None
 
 
 def test_anonymous_access_does_not_return_when_the_issuer_is_removed_from_the_configuration() -> None:
@@ -69,7 +69,7 @@ def test_anonymous_access_does_not_return_when_the_issuer_is_removed_from_the_co
 
 def test_a_token_that_an_earlier_release_removed_still_ends_anonymous_access() -> None:
     case = GateCase()
-    case.kept.notes.say(note_key(TOKEN, "0123456789ab"), None, case.now)
+    case.kept.notes.put_note(note_key(TOKEN, "0123456789ab"), None, case.now)
     assert not is_open(restarted(case, 1))
 
 
@@ -92,7 +92,7 @@ def test_a_site_stays_closed_until_it_has_read_the_other_sites_notes(
     monkeypatch.setattr(build_authenticator, "read_notes", read_notes)
     monkeypatch.setattr(build_authenticator, "_ASK_S", 0.01)
     site = Site({"bootstrap.servers": "unused"})
-    gate = access_of(Context(sites={"primary": site, "dr": site}), "dr", is_local=True, notes=KeptNotes())
+    gate = access_of(Context(sites={"primary": site, "dr": site}), "dr", is_local=True, notes=InMemoryNotes())
     try:
         assert not is_open(gate)
         assert "another site is unreachable" in gate.advice

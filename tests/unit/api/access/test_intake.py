@@ -69,7 +69,7 @@ def signed(secret: str, body: bytes = RUN) -> str:
     return "sha256=" + hmac.new(secret.encode(), body, "sha256").hexdigest()
 
 
-def test_webhooks_come_in_by_any_of_their_secrets(sending: Sending) -> None:
+def test_webhooks_authenticate_with_any_configured_secret(sending: Sending) -> None:
     for secret in SECRETS:
         assert sending.post("github", RUN, x_hub_signature_256=signed(secret)).status_code == PASSED
         assert sending.post("gitlab", RUN, x_gitlab_token=secret).status_code == PASSED
@@ -129,7 +129,7 @@ def test_no_event_of_another_tenant_hides_among_others(sending: Sending) -> None
     assert sending.post("cloudevents", wrapped, text).status_code == 403
 
 
-def test_who_sends_too_often_is_refused_and_nobody_else(sending: Sending, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_rate_limit_applies_per_sender(sending: Sending, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("finality.api.http.limits._AT_ONCE", 3.0)
     monkeypatch.setattr("finality.api.http.limits._EACH_SECOND", 0.0)
     text = sending.case.add("producer").text
@@ -143,7 +143,7 @@ def test_who_sends_too_often_is_refused_and_nobody_else(sending: Sending, monkey
     )
 
 
-def test_what_is_wrong_is_said(sending: Sending) -> None:
+def test_invalid_requests_get_a_specific_status_and_detail(sending: Sending) -> None:
     text = sending.case.add("producer").text
     for body, media, status, detail in (
         (OWN, "application/json; charset=utf-8", PASSED, ""),

@@ -31,7 +31,7 @@ def case():
     metadata = {"name": "payments", "tenant": "default"}
     document = {"apiVersion": "finality.dev/v1alpha1", "kind": "Source", "metadata": metadata, "spec": spec}
     version = msgspec.to_builtins(Version("default", "payments", 1, 1, 0, document))
-    made.access.kept.notes.say(note_key(VERSIONS.kind, "1"), version, made.access.now)
+    made.access.kept.notes.put_note(note_key(VERSIONS.kind, "1"), version, made.access.now)
     with TestClient(made.app(), base_url="https://api.example/api/v1/") as made.client:
         made.client.headers["authorization"] = f"Bearer {made.access.add('producer', ('default',)).text}"
         yield made

@@ -10,7 +10,7 @@ import pytest
 
 from finality.api.access import oidc_token_validator as module
 from finality.api.access.oidc_token_validator import Issuer
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.core.errors import Retry
 from finality.settings import IssuerOptions
 from support.api.gate_case import GateCase
@@ -31,22 +31,22 @@ def believed(there: LoopbackIssuer) -> Issuer:
     return found
 
 
-def test_a_token_is_its_role_and_tenants_and_may_begin_a_session(there: LoopbackIssuer) -> None:
+def test_token_grants_its_role_and_tenants_and_can_start_a_session(there: LoopbackIssuer) -> None:
     issuer = believed(there)
     guest = issuer.guest(there.token(**CLAIMS))
     assert guest is not None
-    assert guest.visitor == Visitor("ada", "operator", frozenset({"acme", "ops"}))
+    assert guest.principal == Principal("ada", "operator", frozenset({"acme", "ops"}))
     several = issuer.guest(there.token(finality_role=["staff", "reader", "admin"], finality_tenants="*"))
     assert several is not None
-    assert several.visitor == Visitor("ada", "admin", None)
+    assert several.principal == Principal("ada", "admin", None)
     none = issuer.guest(there.token(finality_role="reader"))
     assert none is not None
-    assert not none.visitor.sees("acme"), "who names no tenant sees none"
+    assert not none.principal.sees("acme"), "who names no tenant sees none"
     case = GateCase(issuer)
     found = case.gate.sign_in(there.token(**CLAIMS))
     assert found is not None
-    assert case.gate.visitor({}, {"finality_session": found.text}) == guest.visitor
-    assert case.gate.sender({"authorization": f"Bearer {there.token(**CLAIMS)}"}) == guest.visitor
+    assert case.gate.principal({}, {"finality_session": found.text}) == guest.principal
+    assert case.gate.sender({"authorization": f"Bearer {there.token(**CLAIMS)}"}) == guest.principal
     case.gate.close()
 
 
@@ -64,11 +64,11 @@ def test_a_token_is_its_role_and_tenants_and_may_begin_a_session(there: Loopback
         {"nbf": 2**40},
     ],
 )
-def test_a_token_that_is_not_for_us_is_not_believed(there: LoopbackIssuer, claims: dict[str, object]) -> None:
+def test_token_with_invalid_claims_is_rejected(there: LoopbackIssuer, claims: dict[str, object]) -> None:
     assert believed(there).guest(there.token(**{**CLAIMS, **claims})) is None
 
 
-def test_a_token_by_another_key_or_none_is_not_believed(there: LoopbackIssuer) -> None:
+def test_unsigned_or_wrongly_signed_token_is_rejected(there: LoopbackIssuer) -> None:
     issuer = believed(there)
     claims = {"iss": there.address, "aud": "finality", "sub": "ada", "exp": int(time.time()) + 3600, **CLAIMS}
     there.new_key("first")  # the same name
@@ -94,7 +94,9 @@ def test_a_new_key_is_fetched_when_a_token_names_it(there: LoopbackIssuer, monke
     assert issuer.guest(there.token(**CLAIMS)) is not None
 
 
-def test_known_keys_count_on_while_the_issuer_is_away(there: LoopbackIssuer, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_cached_keys_stay_valid_while_the_issuer_is_unreachable(
+    there: LoopbackIssuer, monkeypatch: pytest.MonkeyPatch
+) -> None:
     issuer = believed(there)
     monkeypatch.setattr(module, "_RENEWED_S", 0.0)
     there.is_away = True
@@ -105,7 +107,7 @@ def test_known_keys_count_on_while_the_issuer_is_away(there: LoopbackIssuer, mon
         believed(there).guest(there.token(**CLAIMS))
 
 
-def test_an_issuer_that_names_itself_otherwise_is_not_believed(there: LoopbackIssuer) -> None:
+def test_issuer_identifier_mismatch_is_reported(there: LoopbackIssuer) -> None:
     issuer = Issuer(IssuerOptions(there.address + "/", "finality"))
     issuer.renew()
     assert f"identifies itself as '{there.address}'; set api.oidc.issuer to that value" in issuer.trouble

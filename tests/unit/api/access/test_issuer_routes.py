@@ -58,7 +58,7 @@ def sent_to(case: Case, to: str = "/jobs?outcome=VIOLATED") -> str:
     return answer.headers["location"]
 
 
-def test_who_signs_in_there_has_a_session_here_and_sees_the_page_asked_for(case: Case) -> None:
+def test_issuer_sign_in_creates_a_session_and_opens_the_requested_page(case: Case) -> None:
     assert case.browser.get(f"{PLACE}/ways").json() == {"issuer": "127.0.0.1"}
     code, state = case.there.sign_in(sent_to(case), **CLAIMS)
     answer = case.browser.get(f"{PLACE}/callback", params={"code": code, "state": state})
@@ -71,7 +71,7 @@ def test_who_signs_in_there_has_a_session_here_and_sees_the_page_asked_for(case:
     assert again.status_code == 403, "an attempt counts once"
 
 
-def test_what_was_not_begun_here_or_is_refused_lets_nobody_in(case: Case) -> None:
+def test_unsolicited_or_denied_callback_creates_no_session(case: Case) -> None:
     code, state = case.there.sign_in(sent_to(case), **CLAIMS)
     sent_to(case)  # another attempt takes its place
     assert case.browser.get(f"{PLACE}/callback", params={"code": code, "state": state}).status_code == 403
@@ -87,7 +87,7 @@ def test_what_was_not_begun_here_or_is_refused_lets_nobody_in(case: Case) -> Non
 
 
 @pytest.mark.parametrize("to", ["//evil.example", "/\\evil.example", "https://evil.example", "", "/a\nb"])
-def test_nobody_is_led_to_another_server(case: Case, to: str) -> None:
+def test_sign_in_never_redirects_to_another_server(case: Case, to: str) -> None:
     assert not is_own_place(to)
     code, state = case.there.sign_in(sent_to(case, to), **CLAIMS)
     answer = case.browser.get(f"{PLACE}/callback", params={"code": code, "state": state})

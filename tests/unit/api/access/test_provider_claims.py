@@ -8,8 +8,8 @@ from urllib.parse import parse_qs, urlsplit
 import pytest
 
 from finality.api.access.code_flow import Attempt, Endpoints, way_there
-from finality.api.access.oidc_token_validator import visitor_in
-from finality.api.caller_identity import Visitor
+from finality.api.access.oidc_token_validator import principal_of_claims
+from finality.api.caller_identity import Principal
 from finality.core.errors import UsageError
 from finality.options import GroupOptions, IssuerOptions
 from finality.settings import load_context
@@ -33,8 +33,10 @@ def loaded(folder, text):
 @pytest.mark.parametrize("provider", CLAIMS)
 def test_each_example_gives_its_group_a_role(tmp_path, provider):
     options = loaded(tmp_path, re.search(rf"^## {provider}$.*?^```toml\n(.*?)^```$", MANUAL, re.M | re.S)[1]).oidc
-    assert visitor_in({"sub": "1", **CLAIMS[provider]}, options) == Visitor("me", "operator", frozenset({"acme"}))
-    assert visitor_in({"sub": "1", "groups": ["Everyone"]}, options) is None
+    assert principal_of_claims({"sub": "1", **CLAIMS[provider]}, options) == Principal(
+        "me", "operator", frozenset({"acme"})
+    )
+    assert principal_of_claims({"sub": "1", "groups": ["Everyone"]}, options) is None
     address = way_there(options, Endpoints("https://issuer.example/auth", ""), Attempt.new("/"))
     assert ("groups" in parse_qs(urlsplit(address).query)["scope"][0]) == (provider == "Dex")
 
@@ -46,10 +48,10 @@ def test_a_lower_role_never_adds_tenants_to_a_higher_one():
         "shop": GroupOptions("operator", ("shop",)),
     }
     options = IssuerOptions(groups=groups)
-    assert visitor_in({"sub": "1", "groups": list(groups)}, options) == Visitor(
+    assert principal_of_claims({"sub": "1", "groups": list(groups)}, options) == Principal(
         "1", "operator", frozenset({"acme", "shop"})
     )
-    assert visitor_in({"sub": "1", "groups": "staff"}, options) == Visitor("1", "reader", None)
+    assert principal_of_claims({"sub": "1", "groups": "staff"}, options) == Principal("1", "reader", None)
 
 
 @pytest.mark.parametrize(
@@ -60,7 +62,7 @@ def test_a_lower_role_never_adds_tenants_to_a_higher_one():
     ],
 )
 def test_a_claim_name_may_contain_dots(path, claims):
-    assert visitor_in({"sub": "1", **claims}, IssuerOptions(role_claim=path)).role == "admin"
+    assert principal_of_claims({"sub": "1", **claims}, IssuerOptions(role_claim=path)).role == "admin"
 
 
 @pytest.mark.parametrize(
@@ -76,6 +78,6 @@ def test_a_claim_name_may_contain_dots(path, claims):
         ),
     ],
 )
-def test_a_wrong_setting_is_named(tmp_path, text, message):
+def test_invalid_setting_is_reported(tmp_path, text, message):
     with pytest.raises(UsageError, match=message):
         loaded(tmp_path, text)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from finality.api.http.limits import Rate
 
 
-def test_who_asks_too_often_gets_his_share_and_takes_nobody_elses() -> None:
+def test_rate_limit_throttles_one_caller_without_affecting_others() -> None:
     now = 0.0
     rate = Rate(lambda: now)
     assert sum(rate.takes("eager") for _ in range(1_100)) == 1_000

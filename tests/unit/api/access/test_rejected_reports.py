@@ -8,7 +8,7 @@ from litestar.testing import TestClient
 from finality.core.contracts.document import Expect
 from finality.core.notes import Notes
 from finality.features.alerts.rejected_reports import last_rejection, record_rejection, rejection_hint
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from support.api.intake_case import IntakeCase
 
 MINUTE_NS = 60 * 10**9
@@ -65,12 +65,14 @@ def test_a_time_from_a_clock_that_was_ahead_is_replaced():
 def test_only_a_missed_slot_that_a_rejection_can_explain_gets_the_hint(expect, minutes_before, reason, has_hint):
     notes = Notes()
     record_rejection(notes, SLOT - minutes_before * MINUTE_NS)
-    assert bool(rejection_hint(Run(reason=reason, slot=str(SLOT)), expect, notes, SLOT + 5 * MINUTE_NS)) == has_hint
+    assert (
+        bool(rejection_hint(StoredRun(reason=reason, slot=str(SLOT)), expect, notes, SLOT + 5 * MINUTE_NS)) == has_hint
+    )
 
 
 def test_the_hint_claims_neither_the_time_nor_the_sender_of_a_rejection():
     notes = Notes()
     record_rejection(notes, SLOT - 117 * 10**9)
-    hint = rejection_hint(Run(reason="NEVER_BEGAN", slot=str(SLOT)), None, notes, SLOT + MINUTE_NS)
+    hint = rejection_hint(StoredRun(reason="NEVER_BEGAN", slot=str(SLOT)), None, notes, SLOT + MINUTE_NS)
     assert "cannot tell whose they were" in hint
     assert "was due" not in hint

@@ -28,7 +28,7 @@ def client(case: GateCase, address: str = "https://api.example") -> TestClient[L
     return TestClient(app, base_url=address)
 
 
-def test_a_browser_signs_in_asks_and_signs_out(case: GateCase) -> None:
+def test_browser_signs_in_uses_its_session_and_signs_out(case: GateCase) -> None:
     text = case.add("operator").text
     with client(case) as browser:
         assert browser.get(PLACE).status_code == 401
@@ -49,14 +49,14 @@ def test_a_browser_signs_in_asks_and_signs_out(case: GateCase) -> None:
         assert browser.get(PLACE, headers={"cookie": f"{COOKIE}={stolen[COOKIE]}"}).status_code == 401
 
 
-def test_on_this_machine_the_cookie_goes_by_plain_http(case: GateCase) -> None:
+def test_session_cookie_works_over_plain_http_on_loopback(case: GateCase) -> None:
     text = case.add("reader").text
     with client(case, "http://127.0.0.1:8080") as browser:
         assert browser.post(PLACE, json={"token": text}).status_code == 201
         assert browser.get(PLACE).status_code == 200
 
 
-def test_what_lets_nobody_in_is_a_problem_that_repeats_no_secret(case: GateCase) -> None:
+def test_failed_sign_in_returns_a_problem_without_echoing_the_token(case: GateCase) -> None:
     text = case.add("reader").text
     with client(case) as browser:
         for body, status in (

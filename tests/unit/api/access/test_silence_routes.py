@@ -35,7 +35,7 @@ class Desk(NamedTuple):
         alert = StoredAlert("acme", "nightly", "VIOLATED")
         now = self.gate.now // 10**6
         alert.add(problem(1, now), now, HOUR)
-        self.gate.gate.say(ALERT, "1", {**msgspec.to_builtins(alert), **changed})
+        self.gate.gate.put_note(ALERT, "1", {**msgspec.to_builtins(alert), **changed})
         return alert
 
 
@@ -78,7 +78,7 @@ def test_silencing_one_series_leaves_other_alerts_alone(desk: Desk) -> None:
 
 
 def test_a_silence_of_all_tenants_is_not_ended_by_one_of_them(desk: Desk) -> None:
-    desk.gate.gate.say(SILENCE, "wide", msgspec.to_builtins(Silence("*", "weekly", "move", "admin", 1)))
+    desk.gate.gate.put_note(SILENCE, "wide", msgspec.to_builtins(Silence("*", "weekly", "move", "admin", 1)))
     assert desk.ask("delete", "silences/wide").status_code == 403
 
 

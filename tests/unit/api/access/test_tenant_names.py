@@ -19,7 +19,7 @@ from support.api.intake_case import IntakeCase
 pytestmark = pytest.mark.parametrize("tenant", ["acme\r", "acme\n", "a\x1bb", "a\x85b"])
 
 
-def test_events_from_topics_and_files(tenant):
+def test_events_reject_a_tenant_with_a_control_character(tenant):
     key = f"{quote(tenant)}/canonical/prod/run/1"
     good = "acme/canonical/prod/run/1"
     for event in ({"job": key}, {"job": {"tenant": tenant, "id": 1}}, {"job": good, "parent": key}):
@@ -30,7 +30,7 @@ def test_events_from_topics_and_files(tenant):
     assert job_key("café 1", "a", "b", "c", tenant).startswith("caf%C3%A9%201/")
 
 
-def test_http_requests(tenant):
+def test_http_requests_reject_a_tenant_with_a_control_character(tenant):
     case = IntakeCase(is_local=True)
     name = quote(tenant)
     with TestClient(case.app(), base_url="http://127.0.0.1/api/v1/") as client:
@@ -45,14 +45,14 @@ def test_http_requests(tenant):
 
 
 @pytest.mark.parametrize("table", ["[sources.dbt]\ntenant = %s", "[tenants.%s]", "[topics.allow]\n%s = ['a']"])
-def test_settings(tenant, table, tmp_path):
+def test_settings_reject_a_tenant_with_a_control_character(tenant, table, tmp_path):
     site = '[sites.primary]\nkafka = {"bootstrap.servers" = "127.0.0.1:1"}\nredis = {url = "redis://127.0.0.1:1"}\n'
     (tmp_path / "finality.toml").write_text(site + table % json.dumps(tenant))
     with pytest.raises(UsageError, match="control character"):
         load_context(str(tmp_path / "finality.toml"))
 
 
-def test_documents(tenant):
+def test_documents_reject_a_tenant_with_a_control_character(tenant):
     def document(kind, **spec):
         metadata = {"name": "a", "tenant": tenant}
         return json.dumps({"apiVersion": "finality.dev/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec})

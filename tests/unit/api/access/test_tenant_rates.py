@@ -69,7 +69,7 @@ def test_excess_gets_429_until_the_time_in_retry_after_has_passed(intake: Intake
     assert intake.post(3) == (429, "1")
     intake.now += 1
     assert intake.post(3) == (202, None)
-    assert [figure[1:] for figure in intake.buckets.figures()] == [(6, ("acme",))]
+    assert [figure[1:] for figure in intake.buckets.metrics()] == [(6, ("acme",))]
 
 
 def test_the_backlog_from_an_outage_is_admitted_at_once(intake: Intake) -> None:

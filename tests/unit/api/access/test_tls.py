@@ -18,7 +18,7 @@ from support.api.api_case import ApiCase, model_events
 from support.waiting import TIMEOUT_S
 
 
-def test_it_answers_who_trusts_its_authority(tmp_path: Path) -> None:
+def test_api_serves_https_to_a_client_that_trusts_its_ca(tmp_path: Path) -> None:
     authority = Authority(tmp_path)
     cert, key = map(str, authority.issue("api"))
     trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)

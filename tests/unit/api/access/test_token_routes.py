@@ -12,7 +12,7 @@ from finality.api.access.authenticator import COOKIE
 from finality.api.access.token_admin import MAX_TOKENS
 from finality.api.access.token_routes import token_routes
 from finality.api.access.valid_tokens import Guest
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.http.error_responses import HANDLERS
 from finality.clock import rfc3339
 from finality.site.audit.stored_changes import noted_changes
@@ -55,12 +55,12 @@ def test_a_token_works_until_it_is_revoked_and_both_changes_are_audited():
     text = created.json()["token"]
     session = {COOKIE: site.gate.sign_in(text).text}
     assert created.headers["cache-control"] == "no-store"
-    assert site.gate.visitor(bearer(text), {}) == Visitor("ci", "operator", frozenset({"acme"}))
+    assert site.gate.principal(bearer(text), {}) == Principal("ci", "operator", frozenset({"acme"}))
     row = site.client.get(PATH, headers=admin).json()["tokens"][1]
     assert list(row) == ["name", "id", "role", "tenants", "created", "ends", "used"]
     assert site.revoke(admin).status_code == 204
-    assert site.gate.visitor(bearer(text), {}) is None
-    assert site.gate.visitor({}, session) is None
+    assert site.gate.principal(bearer(text), {}) is None
+    assert site.gate.principal({}, session) is None
     changes = noted_changes(site.kept.notes, site.now)
     expected = [f"admin of ('acme',) {verb} token acme/ci" for verb in ("created", "removed")]
     assert sorted(change.summary for change in changes) == expected
@@ -103,7 +103,7 @@ def test_a_token_never_outlives_the_token_that_created_it():
 
 @pytest.mark.parametrize(("lifetime", "lasts"), [("", DAY_NS // 24), ("90d", 90 * DAY_NS)])
 def test_an_issuers_user_is_limited_by_the_sign_in_or_the_setting(lifetime, lasts):
-    user = Visitor("user", "admin", frozenset({"acme"}))
+    user = Principal("user", "admin", frozenset({"acme"}))
     site = Site(lifetime, issuer=SimpleNamespace(guest=lambda text: Guest(user, site.now + DAY_NS // 24)))
     for admin in site.both_ways("issued"):
         assert site.create(admin, expires="91d").status_code == 403
@@ -116,7 +116,7 @@ def test_tenants_choose_names_independently_but_cannot_pose_as_a_site_administra
     acme, other, root = (site.caller("admin", tenants) for tenants in (["acme"], ["other"], None))
     first = site.create(acme).json()
     second = site.create(other, tenants=["other"]).json()
-    assert len({site.gate.visitor(bearer(one["token"]), {}).identity for one in (first, second)}) == 2
+    assert len({site.gate.principal(bearer(one["token"]), {}).identity for one in (first, second)}) == 2
     assert [site.create(acme, name=name).status_code for name in ("ci", "admin of None")] == [400, 400]
     assert second["id"] in site.revoke(root).json()["detail"]
     site.create(other, name=first["id"], tenants=["other"])

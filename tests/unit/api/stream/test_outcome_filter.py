@@ -29,7 +29,7 @@ def by_the_description(key: str, layers: list[Layer]) -> bool:
     )
 
 
-def test_what_was_added_is_in_it_and_little_else_over_several_layers() -> None:
+def test_layered_filter_has_no_false_negatives_and_few_false_positives() -> None:
     outcomes = OutcomeFilter()
     for key in KEYS[:15_000]:
         outcomes.add("acme", key)
@@ -42,7 +42,7 @@ def test_what_was_added_is_in_it_and_little_else_over_several_layers() -> None:
     assert [by_the_description(key, layers) for key in KEYS] == [may_hold(outcomes, "acme", key) for key in KEYS]
 
 
-def test_a_job_that_is_told_again_takes_no_room() -> None:
+def test_adding_a_job_again_uses_no_capacity() -> None:
     outcomes = OutcomeFilter()
     for _ in range(3):
         for key in KEYS[:100]:

@@ -9,7 +9,7 @@ from typing import Any
 import grpc
 import pytest
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.stream.outcome_bloom_filter import Layer, OutcomeFilter
 from finality.api.stream.server import SERVICE, Streamed, StreamServer, message
 from finality.core.errors import UsageError
@@ -28,7 +28,10 @@ class Case:
 
     def __init__(self, folder: Path) -> None:
         self.api = ApiCase(folder, model_events(), 1)
-        self.api.visitors = {"all": Visitor("all", "reader", None), "u": Visitor("u", "reader", frozenset({"umbra"}))}
+        self.api.principals = {
+            "all": Principal("all", "reader", None),
+            "u": Principal("u", "reader", frozenset({"umbra"})),
+        }
         self.outcomes = OutcomeFilter()
         self.server = StreamServer(
             Streamed(self.api.jobs, self.api.changes, self.outcomes), self.api, Address("127.0.0.1", 0)
@@ -82,7 +85,7 @@ def last_words(case: Case) -> dict[str, tuple[int, str]]:
     return found
 
 
-def test_a_stream_begins_with_the_filter_and_leaves_no_outcome_between_it_and_what_follows(case: Case) -> None:
+def test_initial_filter_and_later_updates_cover_every_outcome(case: Case) -> None:
     case.read(len(case.api.records) // 2)
     updates = case.watch(outcomes=True)
     layers: dict[int, Layer] = {}
@@ -111,7 +114,7 @@ def test_a_stream_begins_with_the_filter_and_leaves_no_outcome_between_it_and_wh
     ]
 
 
-def test_others_see_neither_jobs_nor_their_filter(case: Case) -> None:
+def test_other_tenants_see_neither_jobs_nor_their_filter(case: Case) -> None:
     case.read()
     key, (number, outcome) = next(iter(last_words(case).items()))
     found = case.job(key)

@@ -61,11 +61,11 @@ FACTS = Facts(
         (r"word != r'\d'", "true"),
     ],
 )
-def test_a_predicate_answers(source: str, answer: str) -> None:
+def test_predicate_evaluates_to_the_expected_result(source: str, answer: str) -> None:
     assert compile_predicate(source).judge(FACTS) == answer
 
 
-def test_the_phase_is_open_to_dispute_while_two_endings_stand() -> None:
+def test_conflicting_endings_make_phase_predicates_conflict() -> None:
     facts = FACTS._replace(conflict=True)
     assert compile_predicate("phase == 'SUCCEEDED'").judge(facts) == "CONFLICT"
     assert compile_predicate("rows_out > 0").judge(facts) == "true"
@@ -111,7 +111,7 @@ def test_the_phase_is_open_to_dispute_while_two_endings_stand() -> None:
         ("phase == 'a\x00", "read"),
     ],
 )
-def test_what_is_no_predicate_is_refused_on_one_line(source: str, reason: str) -> None:
+def test_invalid_predicate_is_rejected_in_one_line(source: str, reason: str) -> None:
     with pytest.raises(ValueError, match=reason) as refusal:
         compile_predicate(source)
     assert "\n" not in str(refusal.value)
@@ -176,7 +176,7 @@ def test_bombs_and_bad_patterns_leave_memory_and_standard_error_alone() -> None:
     assert int(done.stdout) < 200 * 2**20
 
 
-def test_a_metric_with_nearly_the_name_of_something_else_is_pointed_out() -> None:
+def test_metric_name_close_to_a_built_in_name_gets_a_warning() -> None:
     assert compile_predicate("atempts > 1").doubts == (("treats 'atempts' as a metric", "did you mean 'attempts'?"),)
     assert compile_predicate("rows_out > 1").doubts == ()
 

@@ -55,7 +55,7 @@ class _Lacking:
     items: dict[str, str]
 
 
-def test_the_model_case_is_met_at_its_very_limits() -> None:
+def test_example_contract_is_met_at_its_boundary_values() -> None:
     actual, delta = evaluate(contract(MODEL), Evidence(**GOOD))
     assert delta == {}
     assert actual == {
@@ -99,7 +99,7 @@ def test_the_model_case_is_met_at_its_very_limits() -> None:
     ],
     ids=lambda case: f"{case.field}={case.value}"[:60],
 )
-def test_each_thing_that_is_missing_or_wrong_names_its_item(case: _Lacking) -> None:
+def test_each_missing_or_wrong_value_appears_in_the_delta(case: _Lacking) -> None:
     _, delta = evaluate(contract(MODEL), Evidence(**{**GOOD, case.field: case.value}))
     assert delta == case.items
 
@@ -111,7 +111,7 @@ def test_the_built_in_contract_is_met_by_success_alone(phase: str) -> None:
     assert delta == ({} if phase == "SUCCEEDED" else {"phase": "UNMET"})
 
 
-def test_two_different_endings_are_unknown_even_if_the_greatest_is_the_target() -> None:
+def test_conflicting_endings_make_the_phase_unknown() -> None:
     assert evaluate(default_contract("t", 0), Evidence("SUCCEEDED", conflict=True)) == (
         {"phase": "CONFLICT"},
         {"phase": "UNKNOWN"},

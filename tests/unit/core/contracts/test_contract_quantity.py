@@ -52,7 +52,7 @@ def test_a_bound_has_one_canonical_text(written: str, canonical: str) -> None:
     ["", "0.92", "=> 3", "= 3", ">> 3", ">=", ">= x", ">= 1e3", ">= 1,5", ">= .5", ">= 5.", ">= 1 kb", ">= 1 REQ/S",
      ">= 1 2", ">= 1 s s", ">= +1", "≥≥ 1", ">= " + "1" * 41, ">= 1" + " " * 90 + "s", ">= ١", ">= nan", ">= 1\n"],
 )  # fmt: skip
-def test_what_is_no_bound_is_refused_with_advice(written: str) -> None:
+def test_invalid_bound_is_rejected_with_advice(written: str) -> None:
     with pytest.raises(ValueError, match=r"; |at most"):
         parse_bound(written)
 
@@ -91,7 +91,7 @@ def test_a_comparison_is_that_of_exact_fractions(text: str, metric: str) -> None
 
 @DETERMINISTIC
 @given(st.from_regex(r"-?[0-9]{1,20}(\.[0-9]{1,18})?", fullmatch=True))
-def test_a_number_keeps_its_value_and_loses_only_what_says_nothing(text: str) -> None:
+def test_number_formatting_keeps_the_value_and_drops_trailing_zeros(text: str) -> None:
     shown = format_number(parse_number(text))
     assert Decimal(shown) == Decimal(text)
     assert shown != "-0"
@@ -102,7 +102,7 @@ def test_a_number_keeps_its_value_and_loses_only_what_says_nothing(text: str) ->
 
 @DETERMINISTIC
 @given(st.integers(-MAX_DURATION, MAX_DURATION))
-def test_a_duration_survives_its_text(nanoseconds: int) -> None:
+def test_duration_round_trips_through_text(nanoseconds: int) -> None:
     text = format_duration(nanoseconds)
     assert nanoseconds == (-parse_duration(text[1:]) if text.startswith("-") else parse_duration(text))
 
@@ -119,7 +119,7 @@ def test_a_duration_has_one_canonical_text(written: str, canonical: str) -> None
     "written",
     ["", "30", "1.5h", "1m1h", "1h1h", "-1s", " 1s", "1s ", "1 s", "s", "1w", "1H", "5000d", "9" * 30 + "s", "١s"],
 )
-def test_what_is_no_duration_is_refused_with_advice(written: str) -> None:
+def test_invalid_duration_is_rejected_with_advice(written: str) -> None:
     with pytest.raises(ValueError, match="; "):
         parse_duration(written)
 

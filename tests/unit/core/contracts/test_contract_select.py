@@ -61,14 +61,14 @@ def test_among_equals_the_first_name_wins_in_any_order() -> None:
     assert {found.name for order in permutations(rules) if (found := select(order, "s", "run", "", {}))} == {"a"}
 
 
-def test_no_contract_selects_what_none_is_for() -> None:
+def test_select_returns_none_without_a_matching_contract() -> None:
     assert select([_named("x", source="slurm")], "github", "run", "x", {}) is None
     assert select([], "github", "run", "x", {}) is None
 
 
 @DETERMINISTIC
 @given(st.text("ab.*?[]!-]^\\", max_size=10), st.text("ab.-]^\\\n", max_size=10))
-def test_a_glob_means_what_fnmatch_means(pattern: str, name: str) -> None:
+def test_glob_agrees_with_fnmatch(pattern: str, name: str) -> None:
     assert Glob(pattern).matches(name) == fnmatchcase(name, pattern)
 
 

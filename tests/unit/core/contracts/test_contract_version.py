@@ -43,7 +43,7 @@ FULL: dict[str, Any] = {
 SECOND = 10**9
 
 
-def test_everything_that_a_contract_says_is_compiled() -> None:
+def test_every_contract_field_is_compiled() -> None:
     made = contract(FULL)
     assert made.run_time == 3600 * SECOND
     assert made.latency == 800_000_000
@@ -72,7 +72,7 @@ def test_defaults_are_written_out_so_that_a_new_default_cannot_change_an_old_ver
     assert (made.needs_labels, made.expected) == (False, {"phase": "SUCCEEDED"})
 
 
-def test_other_ways_of_writing_are_the_same_version_and_other_meanings_are_not() -> None:
+def test_version_depends_on_meaning_not_on_spelling() -> None:
     base = contract({"targetState": {"metrics": {"a": ">= 0.92"}}, "limits": {"runTime": "1h"}}).version
     same = contract({"limits": {"runTime": "3600s"}, "settle": "30s", "targetState": {"metrics": {"a": "≥0.9200"}}})
     other = contract({"targetState": {"metrics": {"a": "> 0.92"}}, "limits": {"runTime": "1h"}})
@@ -94,13 +94,13 @@ def test_compiling_a_contracts_own_document_gives_the_same_bytes(spec: dict[str,
     assert encode(parsed) == made.document
 
 
-def test_a_copy_of_a_contract_is_the_contract() -> None:
+def test_copying_a_contract_returns_the_same_object() -> None:
     made = contract(FULL)
     assert copy.deepcopy([made])[0] is made
     assert copy.copy(made) is made
 
 
-def test_labels_are_needed_only_where_they_are_looked_at() -> None:
+def test_only_predicates_on_labels_or_names_set_needs_labels() -> None:
     assert contract({"predicates": [{"name": "a", "cel": "labels.team == 'data'"}]}).needs_labels
     assert contract({"predicates": [{"name": "a", "cel": "name.startsWith('x')"}]}).needs_labels
     assert not contract({"selector": {"labels": {"team": "data"}}}).needs_labels
@@ -118,7 +118,7 @@ def test_the_built_in_contract_never_fails(tenant: str, settle: int) -> None:
     assert made.selects("any", "thing", "at all", {})
 
 
-def test_nobody_elses_contract_may_be_called_default() -> None:
+def test_contract_name_default_is_reserved() -> None:
     with pytest.raises(ContractError, match="built-in"):
         contract({}, "default")
 
@@ -127,7 +127,7 @@ def test_nobody_elses_contract_may_be_called_default() -> None:
     "document",
     [b"", b"{", b"[]", b"null", b"\xff", b"[" * 100_000, b'{"a":' * 50_000, b" " * 300_000, b'"x"', b"1e999"],
 )
-def test_bytes_that_are_no_contract_are_refused(document: bytes) -> None:
+def test_invalid_contract_bytes_are_rejected(document: bytes) -> None:
     with pytest.raises(ContractError) as refusal:
         compile_contract(document)
     assert "\n" not in str(refusal.value)
@@ -144,7 +144,7 @@ JSONS = st.recursive(
 @pytest.mark.slow
 @DETERMINISTIC
 @given(SPECS, JSONS)
-def test_any_value_in_any_place_gives_a_contract_or_faults_and_nothing_else(spec: dict[str, Any], junk: Any) -> None:
+def test_arbitrary_field_values_give_a_contract_or_faults_never_a_crash(spec: dict[str, Any], junk: Any) -> None:
     for key in ("selector", "limits", "stages", "predicates", "jobLease", "settle", "ordering", "compensations", junk):
         if isinstance(key, str):
             made, faults = contract_of_tree(tree({**spec, key: junk}))

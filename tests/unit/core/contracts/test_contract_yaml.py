@@ -68,7 +68,7 @@ EXPECTED = [
 
 
 @pytest.mark.parametrize("parser", PARSERS)
-def test_every_fault_is_named_once_with_its_line(parser: Any) -> None:
+def test_every_fault_is_reported_once_with_its_line(parser: Any) -> None:
     made, faults = load_contract(FAULTY, "f.yaml", parser)
     assert made is None
     assert sorted((fault.line, fault.path) for fault in faults) == sorted(EXPECTED)
@@ -76,7 +76,7 @@ def test_every_fault_is_named_once_with_its_line(parser: Any) -> None:
     assert all(fault.suggestion for fault in faults)
 
 
-def test_a_fault_is_one_line_that_says_where_what_and_what_to_write() -> None:
+def test_fault_is_one_line_with_location_problem_and_fix() -> None:
     lines = [fault.render() for fault in load_contract(FAULTY, "f.yaml")[1]]
     assert "f.yaml:5: spec.selctor: is not a known key; did you mean 'selector'?" in lines
     assert "f.yaml:7: spec.targetState.phase: 'COMPLETED' is not allowed here; did you mean 'SUCCEEDED'?" in lines
@@ -100,7 +100,7 @@ def test_the_contracts_that_ship_have_no_fault(name: str, parser: Any) -> None:
      "1:2:3", "2020-01-01", "2020-01-01T10:00:00Z", ".inf", "-.INF", ".NaN"],
 )  # fmt: skip
 @pytest.mark.parametrize("parser", PARSERS)
-def test_what_two_readers_read_differently_must_be_quoted(scalar: str, parser: Any) -> None:
+def test_ambiguous_yaml_scalars_must_be_quoted(scalar: str, parser: Any) -> None:
     made, faults = load_contract(f"{HEAD}  selector: {{source: a, labels: {{x: {scalar}}}}}\n", "f", parser)
     assert made is None
     assert [(fault.line, fault.path) for fault in faults] == [(5, "spec.selector.labels.x")]
@@ -111,7 +111,7 @@ def test_what_two_readers_read_differently_must_be_quoted(scalar: str, parser: A
     assert made.labels == (("x", scalar),)
 
 
-def test_a_key_that_old_readers_take_for_a_truth_value_is_a_key() -> None:
+def test_key_on_is_not_parsed_as_a_boolean() -> None:
     text = HEAD + "  selector: {source: a}\n  compensations:\n  - on: VIOLATED\n    action: rerun\n"
     made, faults = load_contract(text, "f")
     assert faults == []
@@ -188,14 +188,14 @@ def test_a_file_at_the_limit_is_read() -> None:
 @pytest.mark.parametrize(
     "text", ["\ufeff" + HEAD + "  {}\n", (HEAD + "  {}\n").replace("\n", "\r\n"), HEAD + "  {}\n...\n"]
 )
-def test_marks_and_line_ends_of_other_systems_are_fine(text: str) -> None:
+def test_byte_order_marks_and_other_line_endings_are_accepted(text: str) -> None:
     made, faults = load_contract(text, "f")
     assert faults == []
     assert made is not None
     assert made.version == contract({}).version
 
 
-def test_a_warning_does_not_refuse() -> None:
+def test_warning_does_not_reject_the_contract() -> None:
     made, faults = load_contract(HEAD + "  selector: {source: github}\n  settle: none\n", "f.yaml")
     assert made is not None
     assert [fault.render() for fault in faults] == [

@@ -67,7 +67,7 @@ def test_what_the_code_accepts_the_schema_accepts(spec: dict[str, Any]) -> None:
     ],
     ids=str,
 )
-def test_what_both_can_know_is_wrong_is_refused_by_both(spec: dict[str, Any]) -> None:
+def test_invalid_specs_are_rejected_by_both_code_and_schema(spec: dict[str, Any]) -> None:
     assert contract_of_tree(tree(spec))[0] is None
     assert not _validator().is_valid(tree(spec))
 

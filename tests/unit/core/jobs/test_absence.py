@@ -85,7 +85,7 @@ def test_a_run_whose_start_may_be_lost_is_marked_and_starts_no_action(is_gap, ac
     assert len(requests(part)) == (0 if is_gap else len(actions))
 
 
-def test_a_run_waits_for_a_validator_that_is_down_and_takes_its_doubt_as_a_mark():
+def test_run_waits_for_a_down_validator_and_is_marked_with_a_report_gap():
     part = site("UNPROVEN", settle="none", after=[{"series": "load"}])
     part.event("SUCCEEDED", JOB, start=START, at=START)
     wait(part, HOUR, ["validator"])
@@ -126,7 +126,7 @@ def test_a_run_that_ran_out_of_time_while_no_tick_was_written_expires_half_a_min
 
 @pytest.mark.parametrize("terms", [{"deadline": "2m"}, {"limits": {"runTime": "1m"}}])
 @pytest.mark.parametrize(("is_sent_late", "seconds"), [(False, 30), (True, 60)])
-def test_a_hung_run_whose_start_lay_unread_waits_less_than_one_that_was_sent_late(terms, is_sent_late, seconds):
+def test_hung_run_with_unread_start_waits_less_than_one_sent_late(terms, is_sent_late, seconds):
     part = LongPartition(terms, 4)
     wait(part, 5 * MINUTE, ["default/s"])
     part.event("RUNNING", JOB, start=START, at=START, **({"stored": str(part.time)} if is_sent_late else {}))

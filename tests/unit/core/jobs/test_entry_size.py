@@ -66,7 +66,7 @@ def test_the_largest_contract_makes_entries_that_fit() -> None:
     assert max(len(row.entry) for row in made) <= MAX_ENTRY_BYTES
 
 
-def test_predicates_that_would_not_fit_are_refused_by_both_readings() -> None:
+def test_oversized_predicates_are_rejected_by_both_implementations() -> None:
     tree = document("\u4e00")
     with pytest.raises(ContractError, match="bytes in total, but the limit is"):
         compile_contract(json.dumps(tree).encode())

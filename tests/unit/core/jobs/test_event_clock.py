@@ -17,7 +17,7 @@ def running(fold: int = 3) -> LongPartition:
 
 @pytest.mark.parametrize(("fold", "outcomes"), [(2, ["outcome EXPIRED"]), (3, [])])
 @pytest.mark.parametrize("ahead", [HOUR, YEAR])
-def test_one_job_with_a_wrong_clock_expires_nobody_else(fold: int, outcomes: list[str], ahead: int) -> None:
+def test_one_job_with_a_wrong_clock_expires_no_other_job(fold: int, outcomes: list[str], ahead: int) -> None:
     part = running(fold)
     part.event("RUNNING", key("odd"), at=START + ahead)
     part.event("SUCCEEDED", key("odd"), at=START + ahead + MINUTE)

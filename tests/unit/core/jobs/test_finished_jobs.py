@@ -15,7 +15,7 @@ from finality.core.jobs.key_index import KeyIndex
 @pytest.fixture(params=[(4, 3, 12, 2), (1, 0, 0, 1), (128, 1_024, 16_384, 32)], ids=["small", "tiny", "real"])
 def pages(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     """Sizes at which a few jobs do what millions do, and the product's own."""
-    for name, size in zip(("_FULL", "_LATEST", "_MOST", "_OPEN"), request.param, strict=True):
+    for name, size in zip(("_FULL", "_LATEST", "_MAX_UNCOMPRESSED", "_OPEN"), request.param, strict=True):
         monkeypatch.setattr(finished_jobs, name, size)
 
 
@@ -45,7 +45,7 @@ def change(rng: random.Random, jobs: FinishedJobs, plain: dict[str, bytes], numb
 
 @pytest.mark.usefixtures("pages")
 @pytest.mark.parametrize("seed", range(12))
-def test_they_are_a_dictionary(seed: int) -> None:
+def test_finished_jobs_behave_like_a_dict(seed: int) -> None:
     rng = random.Random(seed)
     jobs = FinishedJobs()
     plain = dict[str, bytes]()
@@ -60,7 +60,7 @@ def test_they_are_a_dictionary(seed: int) -> None:
 
 
 @pytest.mark.usefixtures("pages")
-def test_an_index_that_names_too_many_pages_does_no_harm(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_false_positives_in_the_key_index_are_harmless(monkeypatch: pytest.MonkeyPatch) -> None:
     """Two keys may have the same hash."""
     real = KeyIndex.pages
 
@@ -68,11 +68,11 @@ def test_an_index_that_names_too_many_pages_does_no_harm(monkeypatch: pytest.Mon
         return [*range(1, 40), *real(index, key)]
 
     monkeypatch.setattr(KeyIndex, "pages", every)
-    test_they_are_a_dictionary(99)
+    test_finished_jobs_behave_like_a_dict(99)
 
 
 @pytest.mark.usefixtures("pages")
-def test_they_may_change_while_they_are_gone_through() -> None:
+def test_jobs_can_be_modified_during_iteration() -> None:
     """What was there all the time comes once, in order."""
     jobs = FinishedJobs()
     for number in range(300):
@@ -89,7 +89,7 @@ def test_they_may_change_while_they_are_gone_through() -> None:
     assert seen[:300] == [f"t/s/i/run/{number}" for number in range(300)]
 
 
-def test_rows_of_pages_that_are_gone_take_no_room() -> None:
+def test_key_index_drops_rows_of_removed_pages() -> None:
     """Jobs come and go for ever; the index stays as large as what is there."""
     index = KeyIndex()
     sizes = []
@@ -100,7 +100,7 @@ def test_rows_of_pages_that_are_gone_take_no_room() -> None:
     assert index.pages("t/s/i/run/399/7") == [399]
 
 
-def test_keys_of_one_hash_are_told_apart_by_their_pages() -> None:
+def test_colliding_keys_return_all_their_pages() -> None:
     class Same(str):
         __slots__ = ()
 

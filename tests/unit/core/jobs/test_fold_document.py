@@ -16,7 +16,7 @@ TEXT = DOCUMENT.read_text()
 VERSIONS = DOCUMENT.with_name("FOLD-VERSIONS.md").read_text()
 
 
-def test_the_made_parts_are_current() -> None:
+def test_generated_sections_are_up_to_date() -> None:
     """Run `python tests/support/fold_document.py` where they are not."""
     assert regenerate(TEXT) == TEXT
 
@@ -27,7 +27,7 @@ def test_every_kind_has_an_example() -> None:
     assert kinds == list(RANKS)
 
 
-def test_every_field_phase_and_reason_is_named() -> None:
+def test_every_field_phase_and_reason_is_documented() -> None:
     """Fields of events, phases, refusals of both logs, operations and errors of commands."""
     names = {*Event.__struct_fields__, *PHASES}
     for module, pattern in ((attested, "return "), (inputlog, "return "), (commands, "(?:error = |return )")):

@@ -43,7 +43,7 @@ def test_an_ending_outranks_open_states_of_its_attempt(events: list[dict[str, An
         assert (phase_of(list(order), 1), phase_of(list(order), 2)) == (before, now)
 
 
-def test_a_job_that_never_ended_says_which_deadline_it_missed_and_by_how_much() -> None:
+def test_expired_job_reports_its_deadline_and_elapsed_time() -> None:
     part = Partition(LATE, fold=2)
     part.event("RUNNING", at=1)
     part.tick()
@@ -54,7 +54,7 @@ def test_a_job_that_never_ended_says_which_deadline_it_missed_and_by_how_much() 
     assert said["delta"] == {"deadline": "UNMET", "phase": "UNMET"}
 
 
-def test_an_ending_that_came_too_late_replaces_the_time_by_the_true_one() -> None:
+def test_ending_after_the_deadline_amends_the_elapsed_time() -> None:
     part = Partition(LATE, fold=2)
     part.event("RUNNING", at=1)
     part.tick()
@@ -66,7 +66,7 @@ def test_an_ending_that_came_too_late_replaces_the_time_by_the_true_one() -> Non
     assert said["delta"] == {"deadline": "UNMET"}
 
 
-def test_an_ending_in_time_that_is_told_late_takes_the_deadline_away() -> None:
+def test_timely_ending_reported_late_amends_expired_to_satisfied() -> None:
     part = Partition(LATE, fold=2)
     part.event("RUNNING", at=1)
     part.tick()
@@ -88,7 +88,7 @@ def test_a_delta_that_waits_for_a_compensation_names_the_deadline() -> None:
     assert said["delta"]["deadline"] == "UNMET"
 
 
-def test_version_1_says_nothing_of_the_deadline_and_goes_on_so_for_what_it_finished() -> None:
+def test_jobs_expired_under_version_1_never_get_a_deadline_item() -> None:
     part = Partition(LATE)
     part.event("RUNNING", at=1)
     part.tick()
@@ -111,7 +111,7 @@ def test_a_deadline_counts_from_the_slot_whenever_that_becomes_known(is_early: b
     assert part.event("SUCCEEDED", at=16)[-1]["actual"]["deadline"] == "11ns", "not 4 ns, from its creation"
 
 
-def test_a_slot_whose_deadline_has_passed_ends_the_job_and_one_that_was_met_does_not() -> None:
+def test_deadline_from_slot_expires_a_job_unless_it_ended_in_time() -> None:
     part = Partition(LATE, fold=2)
     part.tick(20)
     part.event("RUNNING", at=20)
@@ -121,7 +121,7 @@ def test_a_slot_whose_deadline_has_passed_ends_the_job_and_one_that_was_met_does
     assert part.event("SUCCEEDED", at=20, end=14)[-1]["outcome"] == "SATISFIED"
 
 
-def test_version_1_knows_neither_slots_nor_contracts_that_expect_runs() -> None:
+def test_version_1_rejects_slots_and_expect_contracts() -> None:
     expecting = {"expect": {"cron": "0 5 * * *"}}
     part = Partition()
     assert part.contract(expecting)[-1]["error"] == "BAD_CONTRACT"
@@ -132,7 +132,7 @@ def test_version_1_knows_neither_slots_nor_contracts_that_expect_runs() -> None:
 
 
 @pytest.mark.parametrize("fold", [1, 2])
-def test_the_table_of_jobs_says_what_the_log_said(fold: int) -> None:
+def test_job_table_entry_matches_the_log_entry(fold: int) -> None:
     part = Partition(LATE, fold=fold)
     part.event("RUNNING", at=1)
     part.tick()

@@ -68,7 +68,7 @@ def test_the_entry_describes_the_attempt_that_decides_and_lists_all():
 
 @pytest.mark.parametrize(("retried_s", "expected"), [(39, []), (40, ["VIOLATED"])])
 @pytest.mark.parametrize("order", [1, -1])
-def test_a_failure_stands_if_its_retry_began_after_settle(retried_s, expected, order):
+def test_a_failure_is_published_if_its_retry_started_after_settle(retried_s, expected, order):
     part = site({"settle": "30s"})
     deliver(part, [report(1, "FAILED", 0, 10), report(2, "RUNNING", retried_s)][::order], HOUR)
     assert outcomes(part) == expected

@@ -142,7 +142,7 @@ def test_the_deadline_starts_again_after_a_success_that_had_settled(story, outco
     assert last_outcomes(story, DEADLINE) == {outcome}
 
 
-def test_a_cancelled_attempt_that_decides_says_what_it_missed():
+def test_a_deciding_cancelled_attempt_lists_its_unmet_requirements():
     entry = play(reports_of("R1@0 S1@2 R2@17 C2@47"), RUN_TIME).last(JOB)
     assert entry["outcome"] == "CANCELLED"
     assert entry["marks"] == ["CUT_SHORT"]

@@ -218,6 +218,6 @@ def test_every_row_of_the_table_has_a_case() -> None:
 
 
 @pytest.mark.parametrize("row", LIFE, ids=lambda row: f"{row[0]} / {row[1]}")
-def test_life(row: tuple[str, str, str]) -> None:
+def test_each_lifecycle_transition_happens(row: tuple[str, str, str]) -> None:
     """The transition happens."""
     ROWS[row]()

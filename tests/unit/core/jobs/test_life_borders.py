@@ -19,7 +19,7 @@ def ordered(entries: list[dict[str, Any]]) -> dict[str, Any]:
     return next(row for row in entries if row["kind"] == "command")
 
 
-def test_a_gap_is_held_and_then_passed() -> None:
+def test_a_revision_gap_is_held_until_filled_or_a_limit_is_reached() -> None:
     """By number, by time, and by the end."""
     ordered = {"revisions": "contiguous", "holdMax": 2, "holdFor": "5ns"}
     by_time = Partition({**AT_ONCE, "ordering": ordered})
@@ -53,7 +53,7 @@ def test_a_gap_is_held_and_then_passed() -> None:
     assert by_deadline.entries[-1]["marks"] == ["GAP"]
 
 
-def test_a_lease_runs_out() -> None:
+def test_an_expired_lease_fences_its_holder_until_a_new_grant() -> None:
     """The holder is fenced; a predicate can see it; a new grant heals it."""
     lease = {"ttl": "6ns", "keepAlive": "2ns", "longestStep": "4ns"}
     part = Partition({**AT_ONCE, "jobLease": lease, "predicates": [{"name": "kept", "cel": "!fenced"}]})
@@ -79,7 +79,7 @@ def test_a_strict_conflict_is_unproven_at_once() -> None:
         assert part.outcomes()[-1] == "amendment SATISFIED"
 
 
-def test_endings_are_not_hidden_by_many_words() -> None:
+def test_many_source_statuses_do_not_hide_conflicting_endings() -> None:
     """Nine contents at one order key, eight of one ending: the conflict is still seen."""
     part = Partition()
     part.event("CANCELLED", at=5)
@@ -110,7 +110,7 @@ def test_tombstones_leave_and_unknown_jobs_stay_out() -> None:
     assert kinds(part.event("RUNNING", "default/s/i/run/9", at=99))[0] == "delta"
 
 
-def test_a_family_as_deep_as_it_is_long_ends_in_one_step() -> None:
+def test_a_cascade_of_3000_nested_jobs_finishes_in_one_step() -> None:
     """Three thousand jobs, each the root of the next: nothing recurs."""
     part = Partition({**AT_ONCE, "cascade": {"parent": "root"}})
     keys = [f"default/s/i/run/{number}" for number in range(3000)]
@@ -151,7 +151,7 @@ def test_an_open_breaker_gives_no_command() -> None:
     assert part.fold.state.breakers == {"b/default/c/rerun": (0, 0)}
 
 
-def test_an_answer_to_a_command_that_a_newer_contract_lacks_is_survived() -> None:
+def test_a_result_for_a_removed_compensation_leaves_the_breakers_alone() -> None:
     """`follow: latest`, and the compensation is gone when the answer comes."""
     spec = {**AT_ONCE, "follow": "latest"}
     part = Partition({**spec, "compensations": [RERUN]})
@@ -175,7 +175,7 @@ def test_a_restored_partition_fires_no_deadline_twice() -> None:
     assert part.fold.state.breakers == {"b/default/c/rerun": (1, 0)}
 
 
-def test_a_restored_partition_keeps_families_whose_contract_moved_on() -> None:
+def test_a_restore_keeps_a_cascade_that_the_newest_contract_dropped() -> None:
     """The newest contract has no cascade; the child had one when it was met."""
     child = "default/s/i/run/2"
     part = Partition({**AT_ONCE, "follow": "latest", "cascade": {"parent": "root"}})
@@ -199,7 +199,7 @@ def test_a_backoff_doubles() -> None:
     assert part.outcomes() == ["outcome VIOLATED"]
 
 
-def test_a_breaker_lets_one_command_through_when_its_time_is_over() -> None:
+def test_a_breaker_allows_one_command_after_its_open_period() -> None:
     """Open for one expiry; the next failure opens it again."""
     rule = {**RERUN, "budget": 1, "breaker": 1, "expires": "9ns"}
     part = Partition({**AT_ONCE, "compensations": [rule]})
@@ -247,7 +247,7 @@ def test_a_tombstone_stays_for_the_whole_memory() -> None:
         assert (JOB in part.fold.state.tombstones) == kept
 
 
-def test_a_repeated_rival_that_was_left_out_opens_no_new_window() -> None:
+def test_a_duplicate_of_a_dropped_conflicting_event_does_not_restart_settle() -> None:
     """Nine words at one order key, eight are kept; the ninth again and again does not put the end off."""
     part = Partition(SETTLING)
     for number in range(9):

@@ -11,7 +11,7 @@ from finality.core.event import Event, encode_event
 from finality.core.jobs.ageing.tenant_limits import TenantLimits
 from finality.core.log.commands import CommandRecord
 from finality.core.log.reissued_commands import to_give_again
-from finality.core.metrics import FIGURES
+from finality.core.metrics import METRIC_DEFINITIONS
 from finality.core.records import EVENT
 from finality.core.results.dead_letter import Letter, limited_events, remedy, ways_out
 from finality.sources.base import SourceSettings
@@ -53,16 +53,16 @@ def test_the_limit_survives_a_restart_and_can_be_removed() -> None:
     part = full()
     part.restart()
     assert part.result("RUNNING", key(3)) == "TENANT_LIMIT"
-    figures = part.state.tenants.figures(7)
-    assert {(row.name, row.value, row.labels) for row in figures} == {
+    samples = part.state.tenants.metrics(7)
+    assert {(row.name, row.value, row.labels) for row in samples} == {
         ("finality_tenant_jobs_open", 2, ("7", "default")),
         ("finality_tenant_jobs_allowed", 2, ("7", "default")),
         ("finality_tenant_jobs_rejected_total", 1, ("7", "default")),
     }
-    assert {row.name for row in figures} <= set(FIGURES)
+    assert {row.name for row in samples} <= set(METRIC_DEFINITIONS)
     part.command(op="limit", tenant="default", upto=0)
     assert part.result("RUNNING", key(3)) == "delta"
-    assert part.state.tenants.figures(7) == []
+    assert part.state.tenants.metrics(7) == []
 
 
 def test_each_partition_takes_its_share_rounded_up() -> None:

@@ -47,7 +47,7 @@ def test_a_deadline_that_passes_meanwhile_counts_at_the_release() -> None:
     assert part.outcomes() == ["outcome EXPIRED"]
 
 
-def test_a_root_that_ends_meanwhile_takes_the_job_along_at_the_release() -> None:
+def test_a_cascade_cancels_a_quarantined_child_only_on_release() -> None:
     part = Partition({**AT_ONCE, "cascade": {"parent": "root"}})
     part.event("RUNNING", at=1)
     for child in (CHILD, "default/s/i/run/3"):
@@ -59,7 +59,7 @@ def test_a_root_that_ends_meanwhile_takes_the_job_along_at_the_release() -> None
     assert part.outcomes(CHILD) == ["outcome CANCELLED"]
 
 
-def test_nothing_is_compensated_and_what_was_ordered_is_waited_for_no_longer() -> None:
+def test_quarantine_suspends_compensation_and_keeps_the_attempt_count() -> None:
     part = Partition({**AT_ONCE, "compensations": [RERUN]})
     assert "command" in kinds(part.event("FAILED", at=2))
     part.command(op="quarantine", job=JOB)
@@ -71,7 +71,7 @@ def test_nothing_is_compensated_and_what_was_ordered_is_waited_for_no_longer() -
     assert [row["attempt"] for row in part.tick(2) if row["kind"] == "command"] == [2]  # the first one counts
 
 
-def test_commands_that_change_nothing_say_why_or_nothing() -> None:
+def test_quarantine_commands_are_idempotent_and_reject_final_or_unknown_jobs() -> None:
     part = disputed(AT_ONCE)
     assert kinds(part.command(op="quarantine", job=JOB)) == ["control"]
     part.command(op="release", job=JOB)

@@ -166,7 +166,7 @@ def test_an_operator_reruns_a_finished_job_once() -> None:
     assert part.outcomes() == ["outcome VIOLATED", "amendment SATISFIED"]
 
 
-def test_a_rerun_command_that_cannot_apply_says_why() -> None:
+def test_an_inapplicable_rerun_command_gets_an_error_code() -> None:
     part = failed()
     part.event("FAILED", FIRST, labels={"finality.dev/order": "x"})
     assert [ask(part, job) for job in (JOB, FIRST, key(5))] == ["JOB_IS_OPEN", "JOB_IS_RERUN", "NO_SUCH_JOB"]
@@ -186,7 +186,7 @@ def test_the_largest_description_fits_into_a_request() -> None:
     assert (request["labels"], len(encode(request)) + 1_024 < MAX_ENTRY_BYTES) == (labels, True)
 
 
-def test_earlier_fold_versions_know_nothing_of_reruns() -> None:
+def test_earlier_fold_versions_reject_rerun_events_and_commands() -> None:
     part = LongPartition(CONTRACT, fold=2)
     part.event("FAILED", name="load", labels={"finality.dev/order": "0" * 32})
     assert "name" not in next(entry for entry in part.entries if entry["kind"] == "command")

@@ -30,7 +30,7 @@ def pack(count, header):
         *((4, bad, NOBODY) for bad in (None, b"2 5 a", b"4 5 a", b"3 -5 a", b"3 5 a\n", b"3 5 " + b"a" * 257)),
     ],
 )
-def test_a_pack_that_begins_with_a_duplicate(version, header, expected):
+def test_both_folds_agree_on_the_sender_when_a_pack_starts_with_a_duplicate(version, header, expected):
     genesis = Genesis(1, "1", "00" * 16, Parameters(), 1, "here", (Voters(1, "here", ("r1",)),), version)
     first = Fold(genesis)
     second = Folding(json.loads(encode_genesis(genesis)))

@@ -56,7 +56,7 @@ class Two:
 
 
 @pytest.mark.parametrize("marks", [0, 1, 100, 101, 350])
-def test_an_epoch_s_source_marks_are_all_named_in_entries_that_fit(marks: int) -> None:
+def test_an_epoch_lists_all_source_marks_within_the_entry_size_limit(marks: int) -> None:
     two = Two()
     topics = [f"{number:03}".ljust(249, '"') for number in range(marks)]
     for topic in topics:
@@ -71,7 +71,7 @@ def test_an_epoch_s_source_marks_are_all_named_in_entries_that_fit(marks: int) -
     assert two.fast.tip.index == two.fast.number
 
 
-def test_a_fold_version_rules_from_the_entry_after_its_command() -> None:
+def test_a_fold_version_applies_from_the_entry_after_its_command() -> None:
     two = Two()
     for number in range(1, 6):
         two.feed(COMMAND, b'{"epoch":1,"fold":%d,"number":%d,"op":"fold"}' % (number % 2 + 1, number))

@@ -26,24 +26,24 @@ OTHER = contract("y", "")
 HELD = CommandRecord(0, 0, "quarantine", job="t/s/i/k/1")
 
 
-def test_the_newest_of_each_contract_is_given_whoever_had_it() -> None:
+def test_the_newest_contract_version_is_resent_if_any_partition_had_it() -> None:
     rows = dict([placed(7, NEW, if_version="v1")])
     assert to_give_again([OLD, OTHER], [rows, {}]) == [OTHER, NEW]
     assert to_give_again([OLD, OTHER], [rows, rows]) == [OTHER, NEW]
 
 
-def test_what_was_removed_stays_removed() -> None:
+def test_a_removed_contract_stays_removed() -> None:
     gone = CommandRecord(0, 0, "contract-delete", tenant="t", name="x")
     assert to_give_again([OLD], [dict([placed(3, gone)]), {}]) == [gone]
 
 
-def test_orders_about_single_jobs_are_given_where_some_partition_lacks_them() -> None:
+def test_job_commands_are_resent_only_if_a_partition_is_missing_them() -> None:
     rows = dict([placed(4, HELD)])
     assert to_give_again((), [rows, rows]) == []
     assert to_give_again((), [rows, {}]) == [HELD]
 
 
-def test_nothing_is_given_twice() -> None:
+def test_a_command_already_in_the_new_epoch_is_not_resent() -> None:
     (_, value) = placed(1, NEW)
     assert to_give_again([NEW], [{}], [value]) == []
 

@@ -61,7 +61,7 @@ def test_own_chain_values_are_reused_only_if_they_continue_the_log(replica, plac
 
 @pytest.mark.parametrize("place", [0, 1, 30, 59])
 @pytest.mark.parametrize("name", ["entry", "position", "ordinal"])
-def test_what_was_changed_is_refused_all_the_same(replica: Replica, place: int, name: str) -> None:
+def test_a_tampered_block_is_rejected_even_with_cached_own_entries(replica: Replica, place: int, name: str) -> None:
     rows = msgspec.json.decode(block_of(replica))["entries"]
     document = msgspec.json.decode(block_of(replica))
     position, ordinal, entry = rows[place]
@@ -82,7 +82,7 @@ def test_a_block_that_was_offered_is_not_parsed_again(replica: Replica, monkeypa
 
 
 @pytest.mark.parametrize("reason", ["QUORUM", "NOT_ACTIVE", "CHAIN"])
-def test_an_offer_makes_nothing_count_that_others_refuse(replica: Replica, reason: str) -> None:
+def test_offering_a_block_does_not_bypass_validation(replica: Replica, reason: str) -> None:
     voter = "stranger" if reason == "QUORUM" else "r1"
     value = replica.offer(replica.block(replica.number, (VoterRow(voter, "boot"),)))
     value = value.replace(b"PENDING", b"RUNNING", 1) if reason == "CHAIN" else value

@@ -28,7 +28,7 @@ def slowly(window: Window) -> int:
 
 
 @pytest.mark.parametrize("seed", range(30))
-def test_it_ends_where_counting_all_ends(seed: int) -> None:
+def test_the_incremental_block_end_matches_a_full_recount(seed: int) -> None:
     rng = random.Random(seed)
     window = ACCELERATOR.module.Window(OwnEntry) if ACCELERATOR.module and seed % 4 < 2 else Window()
     end = BlockEnd()

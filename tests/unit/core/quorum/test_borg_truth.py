@@ -130,7 +130,7 @@ def _read(entry: bytes) -> Truth:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("order", "partitions"), [("file", 1), ("shuffled", 8), ("doubled", 1)], ids=str)
-def test_every_job_ends_as_the_table_says(
+def test_every_outcome_matches_the_borg_table(
     expected: dict[str, Truth], events: list[EncodedEvent], order: str, partitions: int
 ) -> None:
     """Outcome, phase and run time of each job by its key, whatever the order and however often it is told."""
@@ -145,9 +145,7 @@ def test_every_job_ends_as_the_table_says(
 
 
 @pytest.mark.slow
-def test_the_slow_fold_says_the_same_of_five_thousand_jobs(
-    expected: dict[str, Truth], events: list[EncodedEvent]
-) -> None:
+def test_both_folds_match_the_borg_table_for_5000_jobs(expected: dict[str, Truth], events: list[EncodedEvent]) -> None:
     """The first 5,000 jobs of the table in both folds: the same chain, and the truth."""
     first = genesis()
     jobs = {event.key for event in events[:5_000]}
@@ -171,7 +169,7 @@ def test_the_slow_fold_says_the_same_of_five_thousand_jobs(
     assert {job: said.get(job, Truth("OPEN", False, None)) for job in names} == {job: expected[job] for job in names}
 
 
-def test_the_records_of_this_test_are_those_of_ingest() -> None:
+def test_the_initial_records_are_the_genesis_and_the_contract_command() -> None:
     """Genesis and contract come first, with their kinds in a header."""
     first = genesis()
     assert [dict(record.headers)[KIND] for record in initial_records(first, CONTRACT)] == [GENESIS, COMMAND]

@@ -139,12 +139,12 @@ def told(events: list[EncodedEvent]) -> ReplicaSummary:
 
 
 @pytest.mark.slow
-def test_the_sample_gives_the_chain_that_was_written_down(told: ReplicaSummary) -> None:
+def test_the_sample_reproduces_the_golden_chain(told: ReplicaSummary) -> None:
     assert list(lines("borg-contract", told)) == expected("borg-contract")
 
 
 @pytest.mark.slow
-def test_so_it_does_against_the_built_in_contract(events: list[EncodedEvent]) -> None:
+def test_the_sample_reproduces_the_golden_chain_of_the_built_in_contract(events: list[EncodedEvent]) -> None:
     first = genesis()
     assert list(lines("borg-default", fold(first, initial_records(first) + event_records(events)))) == expected(
         "borg-default"
@@ -152,7 +152,7 @@ def test_so_it_does_against_the_built_in_contract(events: list[EncodedEvent]) ->
 
 
 @pytest.mark.slow
-def test_a_fold_restored_again_and_again_gives_the_same_chain(events: list[EncodedEvent]) -> None:
+def test_a_repeatedly_restored_fold_reproduces_the_golden_chain(events: list[EncodedEvent]) -> None:
     first = genesis()
     told = fold_restored(first, initial_records(first, CONTRACT) + event_records(events), 64_999)
     assert list(lines("borg-contract", told)) == expected("borg-contract")
@@ -160,36 +160,36 @@ def test_a_fold_restored_again_and_again_gives_the_same_chain(events: list[Encod
 
 @pytest.mark.slow(also_in_python=True)
 @pytest.mark.parametrize("every", [7_000_000, 307])
-def test_the_crooked_history_gives_the_chain_that_was_written_down(every: int) -> None:
+def test_the_varied_history_reproduces_the_golden_chain(every: int) -> None:
     first, records = varied()
     assert list(lines("varied", fold_restored(first, records, every))) == expected("varied")
 
 
 @pytest.mark.slow(also_in_python=True)
 @pytest.mark.parametrize("name", VERSION_2)
-def test_fold_version_2_gives_the_chains_that_were_written_down(name: str) -> None:
+def test_fold_version_2_reproduces_the_golden_chains(name: str) -> None:
     assert list(lines(name, of_version_2(name))) == expected(name)
 
 
 @pytest.mark.parametrize("name", VERSION_3)
-def test_fold_version_3_gives_the_chains_that_were_written_down(name: str) -> None:
+def test_fold_version_3_reproduces_the_golden_chains(name: str) -> None:
     assert list(lines(name, of_version_3(name))) == expected(name)
 
 
 @pytest.mark.slow(also_in_python=True)
 @pytest.mark.parametrize("name", VERSION_4)
-def test_fold_version_4_gives_the_chains_that_were_written_down(name: str) -> None:
+def test_fold_version_4_reproduces_the_golden_chains(name: str) -> None:
     assert list(lines(name, of_version_4(name))) == expected(name)
 
 
 @pytest.mark.slow(also_in_python=True)
 @pytest.mark.parametrize("name", VERSION_5)
-def test_fold_version_5_gives_the_chains_that_were_written_down(name: str) -> None:
+def test_fold_version_5_reproduces_the_golden_chains(name: str) -> None:
     assert list(lines(name, of_version_5(name))) == expected(name)
 
 
 @pytest.mark.slow(also_in_python=True)
-def test_records_handed_out_twice_give_the_entries_of_one() -> None:
+def test_duplicate_records_add_no_entries() -> None:
     first = genesis(digest_every=10**9)
     records = event_records(sample_events(revisions=False, limit=20_000))
     doubled = [record for pair in zip(records, records, strict=True) for record in pair]

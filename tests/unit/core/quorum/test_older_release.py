@@ -28,7 +28,7 @@ def older(monkeypatch: pytest.MonkeyPatch):
     return begin
 
 
-def test_it_stops_at_the_block_that_switches(older) -> None:
+def test_an_older_release_stops_at_the_block_that_switches_the_fold_version(older) -> None:
     first = genesis()
     switch = Record(0, 0, None, encode({"epoch": 1, "fold": 2, "number": 1, "op": "fold"}), [(KIND, COMMAND)])
     inputs = [*initial_records(first), *event_records(sample_events(limit=5)), switch]
@@ -52,7 +52,7 @@ def test_it_stops_at_the_block_that_switches(older) -> None:
         old.read_log(log[1])
 
 
-def test_it_does_not_begin_at_a_newer_site(older) -> None:
+def test_an_older_release_rejects_a_genesis_with_a_newer_fold_version(older) -> None:
     first = msgspec.json.encode(msgspec.json.decode(genesis()) | {"fold_version": 2}, order="sorted")
     Replica(first, 0, HOME)
     older()

@@ -97,7 +97,7 @@ CASES: dict[str, tuple[Plant, Quarantine | None]] = {
 @pytest.mark.parametrize("log_first", [False, True], ids=["after its fold", "before its fold"])
 @pytest.mark.parametrize("each", [1, 5, 100])
 @pytest.mark.parametrize("name", CASES)
-def test_a_difference_is_named_by_its_first_index_and_its_cause(name: str, each: int, log_first: bool) -> None:
+def test_a_divergence_is_reported_with_its_first_index_and_cause(name: str, each: int, log_first: bool) -> None:
     """However the log is cut into blocks, and whichever of the two logs is read first."""
     rows = inputs()
     log = certified(rows, each)
@@ -116,7 +116,7 @@ def test_a_difference_is_named_by_its_first_index_and_its_cause(name: str, each:
     assert not replica.window
 
 
-def test_a_window_of_several_blocks_goes_out_whole_and_once() -> None:
+def test_a_large_window_is_published_once_in_several_bounded_blocks() -> None:
     replica = Replica(GENESIS_VALUE, 0, PRIMARY)
     replica.feed(inputs()[0])
     for number in range(7_000):

@@ -104,7 +104,7 @@ def test_other_commands_are_written_alone_and_end_their_block():
 @pytest.mark.parametrize(
     ("fold", "first"), [(3, contract("a")), (3, REMOVAL), (4, {"op": "fold", "fold": 4}), (4, {"op": "contracts"})]
 )
-def test_a_block_that_goes_on_after_any_other_control_entry_is_refused(fold, first, monkeypatch):
+def test_a_block_that_continues_after_another_control_entry_is_rejected(fold, first, monkeypatch):
     partition = Partition(fold, [first, contract("b")])
     partition.batches()
     monkeypatch.setattr(partition.replica, "certifiable", lambda last: partition.replica.number)

@@ -24,25 +24,25 @@ def read(*flushes: list[tuple[bytes, bytes]]) -> Contents:
     return contents
 
 
-def test_a_large_item_is_put_together_again() -> None:
+def test_a_large_item_is_split_and_reassembled() -> None:
     flush = written(SMALL, LARGE)
     assert len(flush) == 4
     assert max(len(value) for _, value in flush) < 1_000_000
     assert list(read(flush).items()) == [SMALL, LARGE]
 
 
-def test_a_missing_piece_is_found() -> None:
+def test_a_missing_piece_raises_an_error() -> None:
     flush = written(SMALL, LARGE)
     with pytest.raises(ValueError, match="piece 1 of item"):
         list(read([row for row in flush if not row[0].endswith(b"\0" + b"1")]).items())
 
 
-def test_pieces_of_an_item_that_became_small_do_not_count() -> None:
+def test_stale_pieces_of_a_shrunken_item_are_ignored() -> None:
     shrunk = LARGE.partition(b"\0")[0] + b"\0[2]"
     assert list(read(written(SMALL, LARGE), written(shrunk)).items()) == [SMALL, shrunk]
 
 
-def test_what_no_marker_follows_does_not_count() -> None:
+def test_items_after_the_last_marker_are_ignored() -> None:
     contents = read(written(SMALL))
     contents.read(b"j/a/b/c/d/3", b"8 [3]")
     assert list(contents.items()) == [SMALL]

@@ -146,7 +146,7 @@ def _contradicts(mine: VoterState, index: int) -> bool:
 
 
 @pytest.mark.slow
-def test_the_plain_implementation_is_right_without_its_flags() -> None:
+def test_the_unmutated_certifier_passes_the_check() -> None:
     check_certify(_mutant())
 
 
@@ -154,7 +154,7 @@ def test_the_plain_implementation_is_right_without_its_flags() -> None:
 @pytest.mark.parametrize(
     "flag", ["per_boot", "all_votes", "anybody", "blind", "only_at", "lowest", "chain_only", "above"]
 )
-def test_a_wrong_count_is_noticed(flag: str) -> None:
+def test_each_certifier_mutant_fails_the_check(flag: str) -> None:
     with pytest.raises(AssertionError):
         check_certify(_mutant(**{flag: True}))
 
@@ -171,7 +171,9 @@ def test_two_processes_of_one_voter_have_one_vote() -> None:
 @pytest.mark.slow
 @settings(SETTINGS, max_examples=150)
 @given(rows_of(), rows_of())
-def test_a_union_knows_what_either_knew(one: dict[str, VoterState], other: dict[str, VoterState]) -> None:
+def test_merged_rows_keep_all_votes_and_record_conflicts(
+    one: dict[str, VoterState], other: dict[str, VoterState]
+) -> None:
     for replica in one.keys() & other.keys():
         union = merge_rows(one[replica], other[replica])
         indices = {vote.index for side in (one, other) for vote in side[replica].votes}
@@ -190,13 +192,13 @@ def test_a_union_knows_what_either_knew(one: dict[str, VoterState], other: dict[
             assert union.conflict is None
 
 
-def test_a_union_takes_boot_and_clock_from_the_newer_row() -> None:
+def test_merged_rows_take_boot_and_clock_from_the_newer_row() -> None:
     old = VoterState("r1", "b1", 5)
     new = VoterState("r1", "b2", 6)
     assert merge_rows(old, new) == merge_rows(new, old) == new
 
 
-def test_rows_of_different_voters_are_no_union() -> None:
+def test_rows_of_different_voters_cannot_be_merged() -> None:
     with pytest.raises(ValueError, match="no union"):
         merge_rows(row("r1"), row("r2"))
 
@@ -241,21 +243,21 @@ def _clock(shift: int = 0, voters: tuple[str, ...] = VOTERS, needed: int = 0) ->
     [_clock(shift=-1), _clock(shift=1), _clock(voters=EVERYBODY), _clock(needed=1)],
     ids=["too high", "too low", "anybody's", "too few"],
 )
-def test_a_wrong_clock_is_noticed(mutant: Clock) -> None:
+def test_each_clock_mutant_fails_the_check(mutant: Clock) -> None:
     with pytest.raises(AssertionError):
         check_clock(mutant)
 
 
-def test_the_plain_clock_is_right_without_its_flags() -> None:
+def test_the_unmutated_clock_passes_the_check() -> None:
     check_clock(_clock())
 
 
 @pytest.mark.parametrize("wrong", [0, 2**62])
-def test_one_wrong_clock_moves_nothing(wrong: int) -> None:
+def test_one_wrong_clock_does_not_skew_the_quorum_clock(wrong: int) -> None:
     assert quorum_clock({"r1": wrong, "r2": 99, "r3": 100}, VOTERS, 2) in (99, 100)
 
 
-def test_a_quorum_is_where_its_slowest_member_is() -> None:
+def test_the_quorum_index_is_that_of_its_slowest_member() -> None:
     rows = {"r1": row("r1", cast("r1", 9, RIGHT)), "r2": row("r2", cast("r2", 5, RIGHT), cast("r2", 7, RIGHT))}
     assert quorum_index(rows | {"learner": row("learner", cast("learner", 8, RIGHT)), "r3": row("r3")}, VOTERS, 2) == 7
     assert quorum_index(rows, VOTERS, 3) == 0

@@ -84,7 +84,7 @@ def test_the_document_is_up_to_date() -> None:
     assert json.loads(json.dumps(asyncapi_document())) == MADE
 
 
-def test_it_is_asyncapi_by_the_official_schema() -> None:
+def test_the_document_validates_against_the_official_asyncapi_schema() -> None:
     official = jsonschema_rs.validator_for(OFFICIAL)
     assert [str(fault) for fault in official.iter_errors(MADE)] == []
     wrong = copy.deepcopy(MADE)
@@ -92,7 +92,7 @@ def test_it_is_asyncapi_by_the_official_schema() -> None:
     assert not official.is_valid(wrong)
 
 
-def test_every_record_is_one_of_its_topics_messages() -> None:
+def test_every_record_matches_one_message_of_its_topic() -> None:
     kinds = {(topic, *messages_for(topic, headers, value)) for topic, headers, value in RECORDS}
     told = {
         topic: channel["messages"] for topic, channel in MADE["channels"].items() if topic not in ("events", "native")
@@ -120,7 +120,7 @@ def test_the_records_of_a_retried_run_list_its_attempts() -> None:
     assert kinds == {"delta", "outcome", "amendment"}
 
 
-def test_a_record_that_lacks_something_is_none() -> None:
+def test_a_record_without_a_required_header_or_its_kind_matches_no_message() -> None:
     checked = 0
     for topic, headers, value in {row[1]["ce_type"]: row for row in RECORDS}.values():
         (name,) = messages_for(topic, headers, value)
@@ -134,7 +134,7 @@ def test_a_record_that_lacks_something_is_none() -> None:
     assert checked == 7
 
 
-def test_dead_letters_name_their_entrys_schema() -> None:
+def test_dead_letter_headers_reference_the_schema_of_their_entry() -> None:
     for _, headers, _ in RECORDS:
         if "fn-entry" in headers:
             name = headers["ce_type"].split(".")[2]
@@ -164,7 +164,7 @@ def events() -> list[Any]:
     ],
     ids=str,
 )
-def test_an_event_is_taken_where_the_document_says_so(change: dict[str, Any], good: bool) -> None:
+def test_ingest_and_the_event_schema_accept_the_same_events(change: dict[str, Any], good: bool) -> None:
     source = Canonical(SourceSettings())
     schema = MADE["components"]["messages"]["event"]["payload"]
     for event in events():

@@ -40,17 +40,17 @@ def found(*words: str, **more: object) -> list[str]:
         ("CHURN", []),
     ],
 )
-def test_a_pattern_is_held_against_the_whole_key(pattern: str, names: list[str]) -> None:
+def test_a_pattern_must_match_the_whole_key(pattern: str, names: list[str]) -> None:
     assert found(pattern) == names
 
 
-def test_tenant_and_source_are_whole_parts_as_people_write_them() -> None:
+def test_tenant_and_source_match_whole_key_parts_encoded_or_not() -> None:
     assert found(tenant="acme", source="dbt") == ["churn", "churn-2"]
     assert found(tenant="big corp") == found(tenant="big%20corp") == ["fraud"]
     assert found(tenant="acm") == found(source="acme") == []
 
 
-def test_since_is_about_endings_that_are_known() -> None:
+def test_since_filters_by_known_end_time() -> None:
     assert found(since=3 * HOUR) == ["churn", "churn-2"]
     assert found(since=3 * HOUR + 1) == ["churn"]
     assert found(outcome="violated", since=1) == ["churn-2"]
@@ -71,6 +71,6 @@ def test_a_pattern_of_many_stars_costs_little() -> None:
         ({"tenant": "x" * 600}, "no job has this tenant"),
     ],
 )
-def test_what_no_job_can_fit_is_said(words: dict[str, object], says: str) -> None:
+def test_a_filter_that_cannot_match_is_rejected(words: dict[str, object], says: str) -> None:
     with pytest.raises(UsageError, match=says):
         JobFilter(**words)  # type: ignore[arg-type]

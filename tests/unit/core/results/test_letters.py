@@ -27,7 +27,7 @@ def published(entry: dict[str, object], value: bytes, headers: Headers = HEADERS
     return Record(2, 0, out.key, out.value, out.headers, 1_000)
 
 
-def test_a_letter_says_what_why_and_from_where() -> None:
+def test_a_dead_letter_has_its_bytes_code_origin_and_remedy() -> None:
     letter = letter_of(published(REJECTED, b"raw"))
     assert letter is not None
     assert letter.place == "2:41"
@@ -45,7 +45,7 @@ def test_a_letter_says_what_why_and_from_where() -> None:
     assert "finality replay --source" in corrected
 
 
-def test_a_letter_says_what_is_wrong_where_that_is_known() -> None:
+def test_a_dead_letter_has_fault_details_if_they_are_known() -> None:
     fault = {"detail": "phase is 'x'; write RUNNING", "field": "phase", "found": "'x'", "wanted": "write RUNNING"}
     headers = [*HEADERS, *((FAULT + name, text.encode()) for name, text in fault.items())]
     letter = letter_of(published(REJECTED, b"raw", headers))
@@ -55,7 +55,7 @@ def test_a_letter_says_what_is_wrong_where_that_is_known() -> None:
     assert (letter.fault, other.fault) == (fault, dict.fromkeys(fault, ""))
 
 
-def test_a_letter_names_its_job_where_one_is_known() -> None:
+def test_a_dead_letter_has_its_job_if_it_is_known() -> None:
     letter = letter_of(published(BEYOND, b"raw"))
     assert letter is not None
     assert letter.code == "BEYOND_MEMORY"
@@ -64,7 +64,7 @@ def test_a_letter_names_its_job_where_one_is_known() -> None:
     assert ways_out(letter) == []  # no command helps
 
 
-def test_marks_are_no_letters_and_a_record_without_a_source_has_no_origin() -> None:
+def test_digests_are_skipped_and_a_record_without_a_source_has_no_origin() -> None:
     digest = {"digest": HASH, "items": 1, "kind": "digest", "position": 9}
     assert letter_of(published(digest, b"")) is None
     letter = letter_of(published(REJECTED, b"raw", ()))
@@ -82,12 +82,12 @@ def test_marks_are_no_letters_and_a_record_without_a_source_has_no_origin() -> N
         (b"", False),
     ],
 )
-def test_events_of_ours_are_told_from_raw_bytes(value: bytes, expected: bool) -> None:
+def test_canonical_events_are_distinguished_from_raw_bytes(value: bytes, expected: bool) -> None:
     assert is_event(value) == expected
 
 
 @pytest.mark.parametrize(
     ("text", "place"), [("2:41", (2, 41)), ("2", None), ("", None), ("a:1", None), ("-1:3", None), ("1:2:3", None)]
 )
-def test_places_are_read_as_they_are_written(text: str, place: tuple[int, int] | None) -> None:
+def test_dead_letter_positions_are_parsed(text: str, place: tuple[int, int] | None) -> None:
     assert place_of(text) == place

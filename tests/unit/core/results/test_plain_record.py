@@ -46,7 +46,7 @@ def test_the_headers_of_an_outcome_and_of_a_mark() -> None:
     ]
 
 
-def test_a_dead_letter_has_the_bytes_and_says_where_they_were() -> None:
+def test_a_dead_letter_keeps_the_raw_bytes_and_source_position() -> None:
     entry = attested({"code": "BAD_ROW", "kind": "rejected", "length": 3, "position": 9, "sha256": "00"})
     ((topic, projected),) = project(entry)
     raw = Record(3, 8, b"k", b"raw", [("fn-kind", b"rejected"), (SOURCE, b"t 0 0 7.0 ^0"), ("fn-raw-a", None)])
@@ -58,7 +58,7 @@ def test_a_dead_letter_has_the_bytes_and_says_where_they_were() -> None:
     assert out.headers[-3:] == [("fn-entry", entry.entry), (SOURCE, b"t 0 0 7.0 ^0"), ("fn-raw-a", None)]
 
 
-def test_what_records_share_follows_the_epoch() -> None:
+def test_the_epoch_header_follows_each_entry() -> None:
     records = PlainRecords(STREAM, 0)
     epochs = [
         dict(records.make(attested({}, n, epoch), "delta", JOB).headers)["fn-epoch"] for n, epoch in ((1, 1), (2, 3))
@@ -67,7 +67,7 @@ def test_what_records_share_follows_the_epoch() -> None:
 
 
 @pytest.mark.parametrize("text", ['","kind":"digest","job":"x', '"kind":"control"', "\\\\", "\\u0000 ü \\n"])
-def test_texts_of_users_say_nothing_about_an_entry(text: str) -> None:
+def test_user_text_does_not_affect_the_projection_of_an_entry(text: str) -> None:
     said = {
         "actual": {text: text},
         "job": JOB,

@@ -39,7 +39,7 @@ def judged(tmp_path, name, spec, events, number=0):
         ),
     ],
 )
-def test_the_shared_cases_give_their_truth(outside_data, tmp_path, case, documents, violated):
+def test_the_shared_cases_have_their_expected_outcomes(outside_data, tmp_path, case, documents, violated):
     events = outside_data.parent / "cases" / case / "events.ndjson"
     answer = command(tmp_path, "dry-run", [document(*row) for row in documents.items()], events, "--json")
     outcomes = {row["job"].rpartition("/")[2]: row["outcome"] for row in json.loads(answer.out)["results"]}

@@ -8,14 +8,14 @@ from finality.core.contracts.document import After
 from finality.features.across_runs import evidence_sender
 from finality.features.across_runs.evidence_sender import StepHistory
 from finality.features.across_runs.upstream_and_follow_up import after_finding
-from finality.index.runs import LATEST, Run
+from finality.index.runs import LATEST, StoredRun
 from support.across_runs.dependent_runs import MINUTE, SECOND, contract, run
 from support.across_runs.indexed_site import IndexedSite
 
 DAY = 24 * 60 * MINUTE
 MIDNIGHT = 20_000 * DAY
 NOON = MIDNIGHT + DAY // 2
-DEPENDANT = Run(job="t/s/i/run/down", phase="SUCCEEDED", start=str(NOON))
+DEPENDANT = StoredRun(job="t/s/i/run/down", phase="SUCCEEDED", start=str(NOON))
 
 
 class CountedHistory:
@@ -35,7 +35,7 @@ class CountedHistory:
 
 def upstream(start, end, **fields):
     times = {"start": str(start), "end": str(end)}
-    return Run(job=f"t/s/i/run/{start}", phase="SUCCEEDED", outcome="SATISFIED", **times, **fields)
+    return StoredRun(job=f"t/s/i/run/{start}", phase="SUCCEEDED", outcome="SATISFIED", **times, **fields)
 
 
 @pytest.mark.parametrize("period", [{"within": "1h"}, *({"period": name} for name in ("hour", "day", "week", "month"))])
@@ -59,7 +59,7 @@ def test_the_dependants_of_one_step_share_their_search():
     history = CountedHistory([upstream(MIDNIGHT - number * SECOND, MIDNIGHT) for number in range(1, 99)])
     shared = StepHistory(history)
     for number in range(100):
-        dependant = Run(job=DEPENDANT.job, phase="SUCCEEDED", start=str(NOON + number))
+        dependant = StoredRun(job=DEPENDANT.job, phase="SUCCEEDED", start=str(NOON + number))
         assert after_finding(dependant, After(series="up", within="1h"), "UTC", shared, LATEST).verdict == "UNMET"
     assert history.read <= 60
 
@@ -79,7 +79,7 @@ def test_a_step_ends_with_its_time_budget_and_serves_every_tenant(tmp_path, monk
         for number in range(50):
             for event in run("report", number, NOON - MINUTE, NOON):
                 site.event(event)
-        site.sender.notice([Run(job="other/s/i/run/1", basis="b")])
+        site.sender.notice([StoredRun(job="other/s/i/run/1", basis="b")])
         evaluated = []
 
         def slowly(self, key):

@@ -77,7 +77,7 @@ def test_a_record_that_kafka_rejects_is_counted_and_sent_again(site):
     site.error = "TOPIC_AUTHORIZATION_FAILED"
     finish(site, "import")
     site.run_until(site.time + MINUTE, SECOND)
-    assert 4 <= {row.name: row.value for row in site.sender.figures()}["finality_evidence_errors_total"] <= 7
+    assert 4 <= {row.name: row.value for row in site.sender.metrics()}["finality_evidence_errors_total"] <= 7
     site.error = ""
     site.run_until(site.time + 15 * SECOND, SECOND)
     assert outcomes(site, key("import")) == [("outcome", "SATISFIED")]

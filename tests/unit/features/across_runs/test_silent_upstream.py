@@ -67,7 +67,7 @@ def site(tmp_path):
 
 
 @pytest.mark.parametrize("is_validator_down", [False, True])
-def test_a_report_from_after_the_start_decides_the_dependant_for_good(site, is_validator_down):
+def test_a_report_from_after_the_start_decides_the_dependant_permanently(site, is_validator_down):
     if is_validator_down:
         site.kill_validator()
     site.event(RUNNING | {"at": str(site.time)})

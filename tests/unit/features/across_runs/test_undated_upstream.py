@@ -6,16 +6,16 @@ import pytest
 
 from finality.core.contracts.document import After
 from finality.features.across_runs.upstream_and_follow_up import after_finding
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 SECOND = 10**9
 
 
 @pytest.mark.parametrize(("start", "again"), [("", 500 * SECOND + 1), (str(90 * SECOND), 0)])
 def test_a_dependant_is_evaluated_again_because_that_run_may_turn_out_to_be_a_later_one(start, again):
-    upstream = Run(job="a/s/i/run/up", phase="SUCCEEDED", series="load", start=start, time=str(90 * SECOND))
+    upstream = StoredRun(job="a/s/i/run/up", phase="SUCCEEDED", series="load", start=start, time=str(90 * SECOND))
     history = Mock(**{"runs.return_value": [upstream], "member_runs.return_value": [upstream]})
-    run = Run(job="a/s/i/run/down", phase="SUCCEEDED", start=str(100 * SECOND))
+    run = StoredRun(job="a/s/i/run/down", phase="SUCCEEDED", start=str(100 * SECOND))
     assert after_finding(run, After("load", within="1m"), "UTC", history, 500 * SECOND) == again
 
 
@@ -29,7 +29,7 @@ def finding(run, known, *upstream):
 
 def entry(job, phase="SUCCEEDED", outcome="", **seconds):
     times = {name: str(value * SECOND) for name, value in seconds.items()}
-    return Run(job=f"a/s/i/run/{job}", series="load", phase=phase, outcome=outcome, **times)
+    return StoredRun(job=f"a/s/i/run/{job}", series="load", phase=phase, outcome=outcome, **times)
 
 
 def test_a_run_that_started_before_the_period_may_have_ended_in_it():

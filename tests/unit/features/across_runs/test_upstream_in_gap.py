@@ -5,7 +5,7 @@ import pytest
 from finality.core.contracts.document import After
 from finality.core.log.cross_run_evidence import MAY_BE_LOST
 from finality.features.across_runs.upstream_and_follow_up import after_finding
-from finality.index.runs import LATEST, Run
+from finality.index.runs import LATEST, StoredRun
 
 SECOND = 10**9
 GAP = (1_000 * SECOND, 1_100 * SECOND)
@@ -27,8 +27,10 @@ class OneRun:
     [("", MAY_BE_LOST), (str(GAP[1]), MAY_BE_LOST), (str(GAP[1] + SECOND), "had not ended when this run started")],
 )
 def test_a_start_that_arrived_after_the_gap_shows_that_the_sender_retries(stored, actual):
-    upstream = Run(job="t/s/i/run/up", outcome="EXPIRED", phase="RUNNING", start=str(1_020 * SECOND), stored=stored)
-    run = Run(job="t/s/i/run/down", phase="SUCCEEDED", start=str(1_090 * SECOND))
+    upstream = StoredRun(
+        job="t/s/i/run/up", outcome="EXPIRED", phase="RUNNING", start=str(1_020 * SECOND), stored=stored
+    )
+    run = StoredRun(job="t/s/i/run/down", phase="SUCCEEDED", start=str(1_090 * SECOND))
 
     def has_gap(since, until):
         return GAP[0] <= until and since <= GAP[1]
@@ -40,8 +42,8 @@ def test_a_start_that_arrived_after_the_gap_shows_that_the_sender_retries(stored
 
 @pytest.mark.parametrize("outcome", ["", "EXPIRED"])
 def test_an_upstream_run_without_an_ending_decides_nothing_until_the_gaps_are_known(outcome):
-    upstream = Run(job="t/s/i/run/up", outcome=outcome, phase="RUNNING", start=str(990 * SECOND))
-    run = Run(job="t/s/i/run/down", phase="SUCCEEDED", start=str(1_110 * SECOND), time=str(1_200 * SECOND))
+    upstream = StoredRun(job="t/s/i/run/up", outcome=outcome, phase="RUNNING", start=str(990 * SECOND))
+    run = StoredRun(job="t/s/i/run/down", phase="SUCCEEDED", start=str(1_110 * SECOND), time=str(1_200 * SECOND))
     term = After(series="up", within="1h")
     assert after_finding(run, term, "UTC", OneRun(upstream), 900 * SECOND) == run.time_ns
     found = after_finding(run, term, "UTC", OneRun(upstream), run.time_ns, lambda since, until: GAP)

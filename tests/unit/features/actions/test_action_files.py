@@ -26,7 +26,7 @@ HEAD = "apiVersion: finality.dev/v1alpha1\nkind: Action\nmetadata: {name: rerun}
         ("spec:\n  http: {url: http://x/, token: {}}", 5, "secret without a source"),
     ],
 )
-def test_each_fault_has_its_line_and_says_what_to_do(spec: str, line: int, words: str) -> None:
+def test_each_error_has_its_line_number_and_advice(spec: str, line: int, words: str) -> None:
     action, faults = read_action(HEAD + spec + "\n", "rerun.yaml")
     assert action is None
     said = faults[0].render()
@@ -34,7 +34,7 @@ def test_each_fault_has_its_line_and_says_what_to_do(spec: str, line: int, words
     assert said.startswith(f"rerun.yaml:{line}: "), said
 
 
-def test_a_folder_may_hold_contracts_as_well_and_no_name_twice(tmp_path: Path) -> None:
+def test_a_folder_may_contain_contracts_but_no_duplicate_action_names(tmp_path: Path) -> None:
     good = HEAD + "spec: {command: {run: [x]}}\n"
     (tmp_path / "a.yaml").write_text(good)
     (tmp_path / "contract.yaml").write_text("apiVersion: finality.dev/v1alpha1\nkind: StatefulJob\n")

@@ -62,7 +62,7 @@ def test_own_unowned_and_literal_namespaces_need_no_scope(target):
     assert run(target, "kubernetes: {url: 'URL', namespace: blue, copy: true}").ok
 
 
-def test_a_scope_decides_on_each_value(target):
+def test_a_scope_is_checked_for_each_value(target):
     assert run(target, SCOPED, "blue").ok
     assert run(target, SCOPED, "acme-etl").ok
     for namespace, name in (("acme", "migrate"), ("blue2", "migrate"), ("blue", "drop")):
@@ -108,11 +108,11 @@ def test_only_an_action_with_unchecked_values_gets_a_warning(tmp_path):
 
 def test_tokens_and_series_show_which_tenants_exist():
     notes = Notes()
-    notes.say(
+    notes.put_note(
         note_key(TOKENS.kind, "1"),
         {"name": "ci", "hash": "", "role": "reader", "created": "1", "tenants": ["blue"]},
         1,
         0,
     )
-    notes.say(note_key("series-names", "green"), {"names": []}, 1, 0)
+    notes.put_note(note_key("series-names", "green"), {"names": []}, 1, 0)
     assert stored_tenants(notes, 1) == {"blue", "green"}

@@ -14,13 +14,13 @@ def test_an_action_that_starts_no_rerun_ends_the_wait_and_is_not_repeated(tmp_pa
         executor = case.begin()
         for number in (1, 2):
             ident = enqueue_request(case, number, job=JOB, attempt=number)
-            case.run(executor, len(case.told) + 1)
-            assert case.told[-2:] == [(ident, True), (ident, False)]
+            case.run(executor, len(case.results) + 1)
+            assert case.results[-2:] == [(ident, True), (ident, False)]
             assert orders_in(case.notes.notes, case.now)[ident].state == "done"
         assert (tmp_path / "tickets").read_text() == "\n"
 
 
-def test_the_two_answers_end_the_wait_without_opening_the_breaker(watched):
+def test_a_success_then_a_failure_result_ends_the_wait_with_the_breaker_closed(watched):
     site = watched(db={"compensations": [{"on": "VIOLATED", "action": "ticket", "breaker": 2}]})
     for _ in range(4):
         job = site.run("db", "FAILED").job

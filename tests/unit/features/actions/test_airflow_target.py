@@ -103,11 +103,11 @@ def test_a_run_beyond_the_first_page_is_cleared_and_queued(airflow: Airflow, day
 
 
 @pytest.mark.parametrize("job", [key(-1), MISSED])
-def test_no_other_run_replaces_one_that_is_absent(airflow: Airflow, job: str) -> None:
+def test_a_missing_run_fails_the_action_and_clears_no_other(airflow: Airflow, job: str) -> None:
     assert (airflow.do(CLEAR, job).ok, airflow.changes) == (False, [])
 
 
-def test_a_job_that_names_no_run_gets_the_newest_failed_run_once(airflow: Airflow) -> None:
+def test_a_job_without_a_run_id_clears_the_newest_failed_run_once(airflow: Airflow) -> None:
     airflow.runs[-1]["state"] = "success"
     assert "r148" in airflow.do(CLEAR, "a/b/c/d/e").answer
     airflow.runs[-2]["state"] = "running"

@@ -14,7 +14,7 @@ from typer.testing import CliRunner
 
 from finality.api.backend.backend import Backend
 from finality.api.backend.notes import NoteStore
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.operations.actions import decide_action_request
 from finality.api.operations.caller import Caller
 from finality.cli import actions as commands
@@ -56,7 +56,9 @@ class Desk:
         return orders_in(self.case.notes.notes, self.case.now)[self.ident]
 
     def say(self, decided: Approval) -> None:
-        self.case.notes.notes.say(note_key(APPROVALS.kind, self.ident), msgspec.to_builtins(decided), self.case.now)
+        self.case.notes.notes.put_note(
+            note_key(APPROVALS.kind, self.ident), msgspec.to_builtins(decided), self.case.now
+        )
         self.case.notes.settle(1)
 
 
@@ -78,7 +80,7 @@ def test_a_decision_survives_restarts_and_is_recorded(desk: Desk, is_approved: b
     with pytest.raises(UsageError, match="ann has already"):
         decide(desk.done, not is_approved, "eve", "", desk.case.now // 10**6)
     desk.case.run(desk.restart(), 1)
-    assert desk.case.told == [(desk.ident, is_approved)]
+    assert desk.case.results == [(desk.ident, is_approved)]
     assert len(desk.target.seen) == is_approved
     approval = desk.done.approval
     assert approval is not None
@@ -173,10 +175,10 @@ def test_a_second_person_must_approve_and_is_audited(is_older_api, monkeypatch):
         def approve(name, owner="", is_remote=True):
             backend = Backend(dict)
             backend.notes = NoteStore(
-                lambda kind, ident, fields, ends: notes.say(note_key(kind, ident), fields, case.now, ends)
+                lambda kind, ident, fields, ends: notes.put_note(note_key(kind, ident), fields, case.now, ends)
             )
             backend.notes.take(notes, case.now)
-            caller = Caller(Visitor(name, "operator", None), is_remote=is_remote)
+            caller = Caller(Principal(name, "operator", None), is_remote=is_remote)
             decide_action_request(caller, backend, desk.ident, True, owner=owner)
 
         for caller in (("bob",), ("bob", "ann"), ("ci", "Bob"), ("ann", "", False)):

@@ -80,7 +80,7 @@ def test_a_token_may_contain_its_scheme(target: ActionTarget) -> None:
     assert target.seen[0].headers["authorization"] == "Bearer t"
 
 
-def test_see_other_is_the_success_of_a_post(target: ActionTarget) -> None:
+def test_status_303_is_a_success_for_http_but_not_for_kubernetes(target: ActionTarget) -> None:
     target.answer = lambda seen: (303, {})
     assert [ask(target, kind).ok for kind in ("http", "kubernetes")] == [True, False]
 
@@ -150,7 +150,7 @@ def test_another_job_of_the_same_name_is_not_copied(target: ActionTarget) -> Non
     assert (ask(target, "kubernetes", "copy: true", **DESCRIBED).ok, methods(target)) == (False, ["GET"])
 
 
-def test_a_rehearsal_asks_kubernetes_for_a_dry_run(target: ActionTarget) -> None:
+def test_a_dry_run_sends_the_dry_run_parameter_to_kubernetes(target: ActionTarget) -> None:
     target.answer = lambda seen: (422, {})
     assert not ask(target, "kubernetes", is_rehearsal=True).ok
     assert [seen.path.endswith("&dryRun=All") for seen in target.seen] == [True]

@@ -20,10 +20,10 @@ def test_other_requests_run_and_a_request_that_may_have_acted_is_not_repeated(mo
 
     monkeypatch.setattr(order_case, "carry_out", carry_out)
     executor = case.begin()
-    until(lambda: case.told and len(failures()) == 2, failures, executor.step)
+    until(lambda: case.results and len(failures()) == 2, failures, executor.step)
     case.now += 60 * 10**9
     executor.step()
     case.close()
-    assert (case.told, sorted(started)) == ([(healthy, True)], [crashing, healthy])
+    assert (case.results, sorted(started)) == ([(healthy, True)], [crashing, healthy])
     assert Memory(case.notes, case).order(crashing).state == "in doubt"
     assert set(failures()) == {f"the action request {ident}" for ident in (unreadable, crashing)}

@@ -53,7 +53,7 @@ def test_a_make_up_run_waits_for_open_runs_and_earlier_make_up_runs(tmp_path, ot
         assert reason_to_withdraw(jobs, Question(order, True, (T0 + 5 * HOUR) // 10**6), list) == wanted
 
 
-def test_a_waiting_request_runs_when_it_may_and_says_why_it_expired():
+def test_a_waiting_request_runs_when_allowed_or_expires_with_the_reason():
     with closing(ExecutorCase(action_of("command: {run: ['true']}"), commands=("true",))) as case:
         first, second = (enqueue_request(case, number) for number in (1, 2))
         answers = dict.fromkeys((first, second), WAITING)
@@ -67,6 +67,6 @@ def test_a_waiting_request_runs_when_it_may_and_says_why_it_expired():
         case.now += HOUR
         executor.step()
         expired = orders_in(case.notes.notes, case.now)[second]
-        assert case.told == [(first, True)]
+        assert case.results == [(first, True)]
         assert expired.state == "expired"
         assert WAITING in expired.answer

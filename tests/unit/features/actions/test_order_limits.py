@@ -26,7 +26,9 @@ def action(tenant: str, name: str, host: str) -> Action:
         ("target_a_minute", ("other", "clear", "EAST"), ("acme", "clear", "west")),
     ],
 )
-def test_a_limit_holds_back_what_it_names(limit: str, held: tuple[str, ...], free: tuple[str, ...]) -> None:
+def test_a_rate_limit_delays_only_requests_in_its_scope(
+    limit: str, held: tuple[str, ...], free: tuple[str, ...]
+) -> None:
     limits = Limits(ActionOptions(**{limit: 1}))
     assert limits.admit(action("acme", "rerun", "east"), 0)
     assert not limits.admit(action(*held), MINUTE - 1)
@@ -34,13 +36,13 @@ def test_a_limit_holds_back_what_it_names(limit: str, held: tuple[str, ...], fre
     assert limits.admit(action(*held), MINUTE)
 
 
-def test_an_order_that_waits_for_its_target_uses_up_nothing_of_its_tenant() -> None:
+def test_a_request_held_by_its_target_limit_uses_no_tenant_quota() -> None:
     limits = Limits(ActionOptions(tenant_a_minute=2, target_a_minute=1))
     assert [limits.admit(action("acme", "rerun", "east"), 0) for _ in range(3)] == [True, False, False]
     assert limits.admit(action("acme", "clear", "west"), 0)
 
 
-def test_each_program_is_a_target() -> None:
+def test_each_program_has_its_own_target_rate_limit() -> None:
     limits = Limits(ActionOptions(target_a_minute=1))
     specs = ("command: {run: [mend, a]}", "command: {run: [mend, b]}", "command: {run: [other]}")
     assert [limits.admit(action_of(spec), 0) for spec in specs] == [True, False, True]

@@ -43,7 +43,7 @@ def states_of(case: ExecutorCase) -> list[State]:
 
 @pytest.mark.parametrize("step", ["order.begun", "order.answered", "order.told"])
 @pytest.mark.parametrize("idempotent", [True, False])
-def test_an_executor_that_dies_repeats_no_order(target: ActionTarget, step: str, idempotent: bool) -> None:
+def test_an_executor_crash_duplicates_no_action(target: ActionTarget, step: str, idempotent: bool) -> None:
     case = http_case(target, idempotent)
     orders = [enqueue_request(case, number) for number in (1, 2, 3)]
     case.crash_at_step = step
@@ -52,24 +52,24 @@ def test_an_executor_that_dies_repeats_no_order(target: ActionTarget, step: str,
     until(lambda: case.topic.committed == 3, "the last order", case.begin().step)
     if idempotent:
         assert set(target.effects) == set(orders)
-        assert {ident for ident, ok in case.told if ok} == set(orders)
+        assert {ident for ident, ok in case.results if ok} == set(orders)
     else:
         keys = [seen.headers["idempotency-key"] for seen in target.seen]
         assert len(keys) == len(set(keys)), "sent twice to a target that does not know keys"
         states = [done.state for done in orders_in(case.notes.notes, case.now).values()]
         assert states.count("in doubt") == 3 if step != "order.told" else "done" in states
     third = case.begin()
-    before = (len(target.seen), len(case.told))
+    before = (len(target.seen), len(case.results))
     third.step()
-    assert (len(target.seen), len(case.told)) == before
+    assert (len(target.seen), len(case.results)) == before
     case.close()
 
 
-def test_two_executors_and_two_sites_do_each_order_once(target: ActionTarget) -> None:
+def test_two_executors_run_each_request_once_and_only_at_the_active_site(target: ActionTarget) -> None:
     case = http_case(target)
     orders = [enqueue_request(case, number) for number in range(20)]
     both = [case.begin(), case.begin()]
-    while len({ident for ident, _ in case.told}) < 20:
+    while len({ident for ident, _ in case.results}) < 20:
         for executor in both:
             executor.step()
     assert set(target.effects) == set(orders)
@@ -81,7 +81,7 @@ def test_two_executors_and_two_sites_do_each_order_once(target: ActionTarget) ->
     case.close()
 
 
-def test_a_target_that_is_away_is_asked_again_until_nobody_waits(target: ActionTarget) -> None:
+def test_an_unavailable_target_is_retried_until_the_request_expires(target: ActionTarget) -> None:
     case = http_case(target)
     first = enqueue_request(case, 1)
     enqueue_request(case, 2, expires_after=str(600 * SECOND))
@@ -103,35 +103,35 @@ def test_a_target_that_is_away_is_asked_again_until_nobody_waits(target: ActionT
     target.answer = lambda seen: (200, {})
     case.now += 60 * SECOND
     case.run(executor, 1)
-    assert case.told == [(first, True)]
+    assert case.results == [(first, True)]
     assert case.log.states == {}, "and the alert ends"
     assert states_of(case) == ["done", "expired"]
     case.close()
 
 
-def test_orders_rest_while_actions_are_paused(target: ActionTarget) -> None:
+def test_requests_wait_while_actions_are_paused(target: ActionTarget) -> None:
     case = http_case(target)
     enqueue_request(case, 1)
     executor = case.begin()
     pause = {"owner": "ada", "reason": "the cluster moves", "since": 0}
-    case.notes.notes.say(note_key(PAUSE, "actions"), pause, case.now)
+    case.notes.notes.put_note(note_key(PAUSE, "actions"), pause, case.now)
     for _ in range(3):
         executor.step()
     assert target.seen == []
     assert any("ada paused all actions: the cluster moves" in line for line in case.lines)
-    case.notes.notes.say(note_key(PAUSE, "actions"), None, case.now + 1)
+    case.notes.notes.put_note(note_key(PAUSE, "actions"), None, case.now + 1)
     case.run(executor, 1)
     case.close()
 
 
-def test_what_cannot_be_done_is_told_at_once(target: ActionTarget) -> None:
+def test_unknown_rejected_and_expired_requests_finish_without_a_retry(target: ActionTarget) -> None:
     case = http_case(target, a_minute=1)
     missing = enqueue_request(case, 1, "nobody")
     refused = enqueue_request(case, 2)
     enqueue_request(case, 3, expires_after="1", time="1")
     target.answer = lambda seen: (422, {"error": "no such run"})
     case.run(case.begin(), 2)
-    assert sorted(case.told) == [(missing, False), (refused, False)]
+    assert sorted(case.results) == [(missing, False), (refused, False)]
     answers = {done.answer for done in orders_in(case.notes.notes, case.now).values()}
     assert answers == {
         "tenant acme has no action 'nobody'",
@@ -141,7 +141,7 @@ def test_what_cannot_be_done_is_told_at_once(target: ActionTarget) -> None:
     case.close()
 
 
-def test_a_jobs_name_stays_text_everywhere(target: ActionTarget, tmp_path: Path) -> None:
+def test_a_job_name_cannot_inject_into_commands_or_urls(target: ActionTarget, tmp_path: Path) -> None:
     name = "$(touch x); {{7*7}} ${order} ../../admin"
     key = job_key("acme", "canonical", "prod", "nightly", name)
     spec = f'command: {{run: [/bin/echo, "-n", "job=${{id}}", "$${{id}}"], folder: "{tmp_path}"}}'
@@ -169,7 +169,7 @@ def test_a_jobs_name_stays_text_everywhere(target: ActionTarget, tmp_path: Path)
     ("status", "idempotent", "requests", "state"),
     [(0, False, 1, "in doubt"), (504, False, 1, "in doubt"), (429, False, 2, "done"), (0, True, 2, "done")],
 )
-def test_what_may_have_arrived_goes_again_only_where_that_is_harmless(
+def test_a_possibly_delivered_request_is_retried_only_if_that_is_safe(
     target: ActionTarget, status: int, idempotent: bool, requests: int, state: State
 ) -> None:
     case = http_case(target, idempotent)
@@ -187,7 +187,7 @@ def test_what_may_have_arrived_goes_again_only_where_that_is_harmless(
     case.close()
 
 
-def test_what_found_no_connection_is_not_in_doubt() -> None:
+def test_a_failed_connection_does_not_put_the_request_in_doubt() -> None:
     with socket.socket() as deaf:
         deaf.bind(("127.0.0.1", 0))
         url = f"http://127.0.0.1:{deaf.getsockname()[1]}"
@@ -199,7 +199,7 @@ def test_what_found_no_connection_is_not_in_doubt() -> None:
 
 
 @pytest.mark.parametrize(("there", "here"), [("begun", "in doubt"), ("in doubt", "in doubt"), ("expired", "expired")])
-def test_an_order_that_waited_here_while_the_other_site_took_it_up_is_not_sent(
+def test_a_queued_request_is_not_sent_if_the_other_site_has_started_it(
     target: ActionTarget, there: State, here: State
 ) -> None:
     case = http_case(target, idempotent=False, a_minute=1)
@@ -217,7 +217,7 @@ def test_an_order_that_waited_here_while_the_other_site_took_it_up_is_not_sent(
     case.close()
 
 
-def test_an_answer_that_comes_after_a_takeover_is_kept_for_the_new_site(target: ActionTarget) -> None:
+def test_a_response_after_a_failover_is_kept_for_the_new_site(target: ActionTarget) -> None:
     case = http_case(target, idempotent=False)
     order = enqueue_request(case, 1)
     target.answer = lambda seen: (200, until(lambda: not case.leads, "the takeover"))
@@ -225,28 +225,28 @@ def test_an_answer_that_comes_after_a_takeover_is_kept_for_the_new_site(target: 
     old.step()
     case.leads = False
     until(lambda: states_of(case) == ["done"], "the answer", old.step)
-    assert case.told == []
+    assert case.results == []
     case.leads = True
     case.run(case.begin(), 1)
-    assert case.told == [(order, True)]
+    assert case.results == [(order, True)]
     assert len(target.seen) == 1
     case.close()
 
 
 @pytest.mark.parametrize("name", ["夜間", "two\nlines"])
-def test_a_name_that_fits_in_no_header_fails_its_order_alone(target: ActionTarget, name: str) -> None:
+def test_a_name_that_is_invalid_in_a_header_fails_only_its_own_request(target: ActionTarget, name: str) -> None:
     case = ExecutorCase(
         action_of(f'http: {{url: "{target.url}/", headers: {{X-Job: "${{id}}"}}}}'), targets=(target.url,)
     )
     odd = enqueue_request(case, 1, job=job_key("acme", "canonical", "prod", "nightly", name))
     usual = enqueue_request(case, 2)
     case.run(case.begin(), 2)
-    assert sorted(case.told) == [(odd, False), (usual, True)]
+    assert sorted(case.results) == [(odd, False), (usual, True)]
     assert len(target.seen) == 1
     case.close()
 
 
-def test_an_order_whose_beginning_could_not_be_noted_is_sent_once_it_can(target: ActionTarget) -> None:
+def test_a_request_is_sent_only_after_its_start_is_recorded(target: ActionTarget) -> None:
     case = http_case(target, idempotent=False)
     order = enqueue_request(case, 1)
     executor = case.begin()
@@ -255,6 +255,6 @@ def test_an_order_whose_beginning_could_not_be_noted_is_sent_once_it_can(target:
         executor.step()
     case.notes.trouble = ""
     case.run(executor, 1)
-    assert case.told == [(order, True)]
+    assert case.results == [(order, True)]
     assert len(target.seen) == 1
     case.close()

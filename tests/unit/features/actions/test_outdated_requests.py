@@ -54,7 +54,7 @@ def reason(folder, *entries, sent=(), is_rerun=True):
         (run_entry("a", 1, "", phase="FAILED"), ""),
     ],
 )
-def test_news_of_the_job_can_make_a_request_needless(tmp_path, entry, wanted):
+def test_a_later_entry_of_the_job_can_make_a_request_obsolete(tmp_path, entry, wanted):
     assert reason(tmp_path, entry | {"time": str(T0 + 2 * HOUR)}) == wanted
 
 
@@ -118,21 +118,23 @@ def case():
         yield made
 
 
-def test_a_separate_executor_asks_the_validator_and_stops_an_unmarked_series(case):
+def test_a_separate_executor_queries_the_validator_and_stops_an_unmarked_series(case):
     executor = case.begin(need=NeedCheck(lambda asked: ask_validator(case.notes.notes, asked, case.now), case))
     validator = Answerer(lambda asked: UNMARKED * asked.order.job.endswith("/1"), case.notes.notes, case)
     validator.step()
     for number, fields in enumerate([{}, {}, {"series": "other"}, {"requested_by": "ann"}], 1):
         enqueue_request(case, number, **{"series": "backup", **fields})
-        until(lambda number=number: len(case.told) == number, "a result", lambda: (executor.step(), validator.step()))
-    assert [is_done for _, is_done in case.told] == [False, False, True, True]
+        until(
+            lambda number=number: len(case.results) == number, "a result", lambda: (executor.step(), validator.step())
+        )
+    assert [is_done for _, is_done in case.results] == [False, False, True, True]
     assert any("the action rerun for the series acme/backup is stopped" in row.text for row in FAILURES.current())
     unanswered = enqueue_request(case, 5)
     executor.step()
     assert unanswered not in orders_in(case.notes.notes, case.now)
     case.now += 11 * 10**9
     case.run(executor, 5)
-    assert case.told[-1] == (unanswered, True)
+    assert case.results[-1] == (unanswered, True)
 
 
 def test_the_time_to_expire_counts_from_publication_unless_the_request_is_replaced_or_from_another_site(case):

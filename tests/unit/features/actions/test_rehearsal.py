@@ -25,7 +25,7 @@ def tried(target: ActionTarget, folder: Path, *more: str, name: str = "${id}") -
     return finality("--config", "finality.toml", *words, *more, folder=folder)
 
 
-def test_it_says_what_would_be_sent(tmp_path: Path) -> None:
+def test_a_dry_run_prints_the_request_without_sending_it(tmp_path: Path) -> None:
     with closing(ActionTarget(lambda seen: (200, {"status": {"phase": "Failed"}}))) as target:
         done = tried(target, tmp_path)
     assert done.code == 0
@@ -41,7 +41,7 @@ def test_the_values_that_describe_a_job_can_be_given(tmp_path: Path) -> None:
     assert "/jobs/nightly-7-2026-05-04T00%3A00%3A00Z/retry" in done.document["request"]
 
 
-def test_a_target_that_is_away_gets_one_line(tmp_path: Path) -> None:
+def test_an_unavailable_target_gives_a_one_line_error(tmp_path: Path) -> None:
     with closing(ActionTarget(lambda seen: (503, {}))) as target:
         done = tried(target, tmp_path)
     assert done.code == 3, done

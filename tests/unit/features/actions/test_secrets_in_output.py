@@ -12,7 +12,7 @@ from support.api.order_case import ExecutorCase, action_of, enqueue_request
 
 
 @pytest.mark.parametrize("script", ["set -x; test -z $DB", "printenv DB; printf %0290d 0"])
-def test_a_command_that_prints_its_secret(script, monkeypatch, tmp_path):
+def test_a_secret_in_the_output_of_a_command_is_masked(script, monkeypatch, tmp_path):
     monkeypatch.setenv("DB_LOGIN", "correct-horse-battery")
     (tmp_path / "run").write_text(script)
     action = action_of(f"command: {{run: [sh, {tmp_path}/run], env: {{DB: {{env: DB_LOGIN}}}}}}")

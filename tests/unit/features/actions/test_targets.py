@@ -40,7 +40,7 @@ def done(
     return carry_out(action, ExecutionContext(options, action.spec, order, **means)), ident
 
 
-def test_kubernetes_makes_one_job_and_one_rollout(target: ActionTarget, tmp_path: Path) -> None:
+def test_kubernetes_creates_a_job_once_and_restarts_a_deployment(target: ActionTarget, tmp_path: Path) -> None:
     made: dict[str, Any] = {}
 
     def answer(seen: ReceivedRequest) -> tuple[int, Any]:
@@ -73,7 +73,7 @@ def test_kubernetes_makes_one_job_and_one_rollout(target: ActionTarget, tmp_path
 
 
 @pytest.mark.parametrize(("phase", "sent"), [("Failed", 1), ("Running", 0)])
-def test_argo_retries_what_failed(target: ActionTarget, phase: str, sent: int) -> None:
+def test_argo_retries_only_a_failed_workflow(target: ActionTarget, phase: str, sent: int) -> None:
     target.answer = lambda seen: (200, {"status": {"phase": phase}})
     spec = f'argo: {{url: "{target.url}", namespace: "${{id.1}}", retry: "${{id.2}}"}}'
     assert done(spec, "acme/kubernetes/prod/workflow/etl%2Fnightly-x", target)[0].ok
@@ -102,7 +102,7 @@ def program(folder: Path, name: str, text: str) -> str:
     return str(path)
 
 
-def test_slurm_and_dbt_by_their_programs(tmp_path: Path) -> None:
+def test_slurm_and_dbt_actions_run_their_command_line_tools(tmp_path: Path) -> None:
     queue = tmp_path / "queue"
     queue.write_text("")
     programs = (
@@ -135,7 +135,7 @@ def test_a_run_of_a_scrontab_job_is_requeued_unless_that_skips_the_next(tmp_path
     assert is_requeued or "would skip its next run" in result.answer
 
 
-def test_only_what_is_allowed_runs_and_a_command_sees_no_secret_of_the_executor(
+def test_the_allowlist_is_enforced_and_commands_inherit_no_secrets(
     target: ActionTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("KAFKA_PASSWORD", "secret")
@@ -157,7 +157,7 @@ def is_gone(ident: str) -> bool:
         return True
 
 
-def test_a_command_that_hangs_is_ended_with_all_that_it_began(tmp_path: Path) -> None:
+def test_a_hung_command_is_killed_with_its_children(tmp_path: Path) -> None:
     began = tmp_path / "pid"
     shell = program(tmp_path, "hangs", f'sleep 600 & echo $! > "{began}"; wait')
     result, _ = done(f'command: {{run: ["{shell}"]}}\n  timeout: 1s', "a/b/c/d/e", commands=(shell,))
@@ -166,7 +166,7 @@ def test_a_command_that_hangs_is_ended_with_all_that_it_began(tmp_path: Path) ->
     until(lambda: is_gone(ident), f"the end of process {ident}")  # a killed process may still have to be run once
 
 
-def test_a_rehearsal_changes_nothing(target: ActionTarget, tmp_path: Path) -> None:
+def test_a_dry_run_has_no_side_effects(target: ActionTarget, tmp_path: Path) -> None:
     result, ident = done(
         f'http: {{url: "{target.url}/run", json: {{job: "${{id}}"}}}}', "a/b/c/d/e", target, is_rehearsal=True
     )

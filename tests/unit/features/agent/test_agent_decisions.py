@@ -114,7 +114,7 @@ def test_a_report_is_repeated_until_its_job_is_known_and_a_newer_one_is_not_lost
     assert outbox.ended == {}
 
 
-def test_failures_of_the_api_are_named_and_only_an_invalid_report_is_given_up(tmp_path):
+def test_api_failures_are_reported_and_only_an_invalid_report_is_dropped(tmp_path):
     def reply(url, token, node="n1"):
         (link := ApiLink(url, token)).send(AgentReport(node))
         return link.reply(60)
@@ -132,7 +132,7 @@ def test_failures_of_the_api_are_named_and_only_an_invalid_report_is_given_up(tm
 @pytest.mark.parametrize(
     "option", ["--url=ftp://x", "--node=a/b", "--cgroup=/", "--cgroup=/a/../b", "--grace=soon", "--token-file=none"]
 )
-def test_an_invalid_option_gets_one_line(option, tmp_path):
+def test_an_invalid_option_gives_a_one_line_error(option, tmp_path):
     own = ["--no-exec", "--no-ebpf", f"--cgroup-fs={tmp_path}", f"--state={tmp_path}", "--url=http://127.0.0.1:1"]
     done = finality("agent", *own, option, folder=tmp_path)
     assert done.code == 2, done

@@ -23,7 +23,7 @@ def test_the_agent_is_not_ready_before_the_first_answer_or_while_the_api_fails(t
         with closing(Agent(settings)) as agent:
 
             def is_failing():
-                return {figure[0]: figure[1] for figure in agent.figures()}["finality_agent_api_failing"]
+                return {figure[0]: figure[1] for figure in agent.metrics()}["finality_agent_api_failing"]
 
             assert (agent.trouble, is_failing()) == ("the API has not answered yet", False)
             until(lambda: not agent.trouble, "the first answer", agent.step)

@@ -70,7 +70,7 @@ def summary(job):
     return {name.removeprefix("usage_"): value for name, value in job.summary(5).items() if "active" not in name}
 
 
-def test_every_file_is_read_and_what_has_no_file_is_absent(root, tmp_path):
+def test_every_cgroup_file_is_read_and_missing_files_give_no_metric(root, tmp_path):
     job = job_in(root, tmp_path, POD)
     wanted = {"cpu_seconds": "2.5", "throttled_seconds": "0.75", "cpu_wait_seconds": "1.25", "oom_kills": "2"}
     wanted |= {"peak_memory_bytes": str(2 * GB), "memory_limit_bytes": str(GB), "over_memory_limit": "1"}

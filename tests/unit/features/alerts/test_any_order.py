@@ -68,7 +68,7 @@ class Told:
         now = self.case.now
         made = Silence("acme", "*", "x", "me", now, now + self.draw.randrange(1, 30) * MINUTE)
         key = note_key(SILENCE, str(now))
-        self.case.kept.notes.say(key, msgspec.to_builtins(made), now * 10**6, made.ends * 10**6)
+        self.case.kept.notes.put_note(key, msgspec.to_builtins(made), now * 10**6, made.ends * 10**6)
 
     def restarts(self) -> None:
         """At any moment; the last seconds of the log are read again."""
@@ -89,7 +89,7 @@ class Told:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("seed", "steps"), SEEDS)
-def test_opening_and_end_come_in_turn_and_the_last_state_is_known(seed: int, steps: int) -> None:
+def test_opened_and_resolved_alternate_and_the_final_state_is_delivered(seed: int, steps: int) -> None:
     told = Told(seed)
     acts = (
         [told.breaks] * 5 + [told.mends] * 4 + [told.waits] * 5 + [told.meets, told.refuses, told.hushes, told.restarts]
@@ -114,7 +114,7 @@ def check(told: Told, wanted: set[str]) -> None:
     assert {alert.cause for alert in alerts if alert.is_open} - set(ENDINGS) == wanted - set(ENDINGS)
     for kind, server in told.case.servers.items():
         words = defaultdict(list)
-        for word, ident in server.told:
+        for word, ident in server.notifications:
             if word == "reminder":
                 assert words[ident][-1:] == ["opened"], (kind, ident, "an update of an alert that is not open")
             else:

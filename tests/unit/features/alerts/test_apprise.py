@@ -4,6 +4,7 @@ import json
 import subprocess
 import sys
 from contextlib import closing
+from urllib.parse import parse_qs
 
 import pytest
 import requests
@@ -168,3 +169,21 @@ def test_the_text_of_a_job_adds_no_mention_link_or_markup(monkeypatch, url, fiel
     assert "everyone" in text
     assert [one for one in ("@everyone", "<@", "<users", "](", "https://evil", markup) if one in text] == []
     assert "github" not in json.dumps(payload)
+
+
+@pytest.mark.parametrize(("query", "is_cut"), [("", True), ("?overflow=upstream", False)])
+def test_a_message_is_cut_to_the_limit_of_the_service_unless_the_url_says_otherwise(monkeypatch, query, is_cut):
+    sent = []
+
+    def record(request, *_):
+        sent.append(parse_qs(request.body.decode())["Body"][0])
+        return Response(201, {}, b"{}")
+
+    monkeypatch.setattr(apprise_post, "send", record)
+    sms = f"twilio://AC{'a' * 32}:{'b' * 32}@15555550100/15555550101{query}"
+    job = BrokenJob("acme/a/b/c/1", {"phase": "SUCCEEDED"}, {"phase": "FAILED"}, 0, 1, series="load", message="x" * 300)
+    news = sample_news("https://finality.example.com", 0)._replace(mark="", jobs=(job,))
+    assert http_post(Apprise(sms).post(news, 0), 5, Route()).status == 200
+    (text,) = sent
+    assert "missed the contract" in text
+    assert (len(text) <= 160) == is_cut

@@ -35,7 +35,7 @@ def test_a_restart_repeats_no_budget_that_is_known(watched):
     assert sent_during(site, 2) == []
 
 
-def test_a_budget_that_burns_again_in_one_incident_is_no_news(watched):
+def test_a_budget_that_burns_again_in_one_incident_sends_no_notification(watched):
     site = watched(ledger=LEDGER)
     site.run("ledger", "FAILED")
     assert sent_during(site, 2) == ["VIOLATED"]

@@ -34,7 +34,7 @@ def case():
 
 @pytest.mark.parametrize("is_restarted", [False, True])
 @pytest.mark.parametrize("cause", ["VIOLATED", "DRIFT"])
-def test_an_opening_is_sent(case, cause, is_restarted):
+def test_a_pending_opening_is_sent_after_the_clock_is_corrected(case, cause, is_restarted):
     case.skew = HOUR
     case.fail(1, cause)
     case.run(1_000)
@@ -45,7 +45,7 @@ def test_an_opening_is_sent(case, cause, is_restarted):
 
 
 @pytest.mark.parametrize("is_restarted", [False, True])
-def test_an_update_is_sent(case, is_restarted):
+def test_a_pending_update_is_sent_after_the_clock_is_corrected(case, is_restarted):
     case.alerting.broken(problem(1, case.now, series="training"))
     case.run(10_000)
     case.skew = HOUR

@@ -10,7 +10,7 @@ from contextlib import closing
 
 import pytest
 
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.features.alerts import rate_limited_sender
 from finality.features.alerts.alert_state import UNFINISHED, BrokenJob, DeliveryState, StoredAlert
 from finality.features.alerts.http_post import Post
@@ -33,7 +33,7 @@ def cases() -> Iterator[list[AlertCase]]:
 
 
 def words(case: AlertCase, kind: str) -> list[str]:
-    return [word for word, _ in case.servers[kind].told]
+    return [word for word, _ in case.servers[kind].notifications]
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -58,7 +58,7 @@ def test_an_alert_arrives_once_and_is_resolved_once(cases: list[AlertCase], kind
     case.alerting.met("acme", "nightly", case.now * 10**6)
     case.run(HOUR + 15 * MINUTE, 5_000)
     assert words(case, kind) == ["opened", "resolved"]
-    ids = {ident for _, ident in server.told}
+    ids = {ident for _, ident in server.notifications}
     assert len(ids) == 1
     case.restart()
     case.run(HOUR, MINUTE)
@@ -66,7 +66,7 @@ def test_an_alert_arrives_once_and_is_resolved_once(cases: list[AlertCase], kind
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_a_message_whose_answer_was_lost_is_the_same_message(cases: list[AlertCase], kind: str) -> None:
+def test_a_retry_after_a_lost_response_is_deduplicated_except_by_slack(cases: list[AlertCase], kind: str) -> None:
     """The receiver took it, and the sender dies before it knows. Slack has no ids, so there people see it twice."""
     case = AlertCase(kind)
     cases.append(case)
@@ -75,7 +75,7 @@ def test_a_message_whose_answer_was_lost_is_the_same_message(cases: list[AlertCa
     case.alerting.broken(broken)
     case.alerting.step()
     assert case.kept.notes.lacking("there", case.wall_ns()), "it is noted before anybody is told"
-    until(lambda: server.told, "the first message")
+    until(lambda: server.notifications, "the first message")
     case.now += 5_000
     case.restart()
     case.alerting.broken(broken)
@@ -89,7 +89,7 @@ def test_a_message_whose_answer_was_lost_is_the_same_message(cases: list[AlertCa
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_who_does_not_answer_delays_nobody_else(
+def test_an_unresponsive_receiver_delays_no_other_receiver(
     cases: list[AlertCase], kind: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It gets the alert again after its request has failed, once by its own rule."""
@@ -124,7 +124,7 @@ def test_a_request_that_gets_no_response_times_out(cases: list[AlertCase], monke
     assert answer.text == "timed out"
 
 
-def test_what_pagerduty_refuses_is_not_sent_again_and_is_said(
+def test_a_pagerduty_rejection_is_logged_and_not_retried(
     cases: list[AlertCase], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     case = AlertCase("pagerduty")
@@ -140,13 +140,13 @@ def test_what_pagerduty_refuses_is_not_sent_again_and_is_said(
     (line,) = lines
     assert line.startswith("error alert_refused receiver pagerduty rejected the job alert VIOLATED for nightly: 400 ")
     assert "too-short-a-key" not in line, "though the answer held it"
-    assert Figure("finality_alert_requests_total", 1, ("pagerduty", "refused")) in case.alerting.figures()
+    assert MetricSample("finality_alert_requests_total", 1, ("pagerduty", "refused")) in case.alerting.metrics()
     case.alerting.met("acme", "nightly", (case.now + 1) * 10**6)
     case.run(HOUR, MINUTE)
     assert case.servers["pagerduty"].requests == 1, "nor is its end, which would be of nothing"
 
 
-def test_a_webhook_that_is_gone_gets_nothing_until_its_settings_change(cases: list[AlertCase]) -> None:
+def test_a_webhook_that_returned_410_gets_nothing_until_its_settings_change(cases: list[AlertCase]) -> None:
     case = AlertCase("webhook")
     cases.append(case)
     server = case.servers["webhook"]
@@ -176,7 +176,7 @@ def test_a_redirection_is_not_followed(cases: list[AlertCase]) -> None:
     assert [path for path in other.paths if path == "/"] == []
 
 
-def test_slack_is_told_once_a_second_and_again_when_it_says(cases: list[AlertCase]) -> None:
+def test_slack_gets_one_message_a_second_and_retry_after_is_respected(cases: list[AlertCase]) -> None:
     case = AlertCase("slack")
     cases.append(case)
     server = case.servers["slack"]
@@ -193,7 +193,7 @@ def test_slack_is_told_once_a_second_and_again_when_it_says(cases: list[AlertCas
     assert len(server.texts) == 4
 
 
-def test_pagerduty_learns_of_more_jobs_rarely_and_others_never(cases: list[AlertCase]) -> None:
+def test_more_jobs_update_pagerduty_rarely_and_slack_or_webhooks_never(cases: list[AlertCase]) -> None:
     case = AlertCase("pagerduty", "slack", "webhook", "alertmanager")
     cases.append(case)
     for number in range(60):
@@ -209,7 +209,7 @@ def test_pagerduty_learns_of_more_jobs_rarely_and_others_never(cases: list[Alert
     assert all(words(case, kind) == ["opened"] for kind in case.servers)
 
 
-def test_an_alertmanager_that_hears_nothing_more_resolves_by_itself(cases: list[AlertCase]) -> None:
+def test_an_alertmanager_alert_expires_unless_it_is_refreshed(cases: list[AlertCase]) -> None:
     """So it is told every minute, and after a pause that no one could help the alert is there again."""
     case = AlertCase("alertmanager")
     cases.append(case)
@@ -225,7 +225,7 @@ def test_an_alertmanager_that_hears_nothing_more_resolves_by_itself(cases: list[
     assert words(case, "alertmanager") == ["opened", "resolved", "opened"]
 
 
-def test_each_receiver_gets_what_it_is_for(cases: list[AlertCase]) -> None:
+def test_receivers_filter_by_tenant_contract_and_cause(cases: list[AlertCase]) -> None:
     case = AlertCase("webhook")
     cases.append(case)
     server = case.servers["webhook"]
@@ -242,7 +242,9 @@ def test_each_receiver_gets_what_it_is_for(cases: list[AlertCase]) -> None:
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_one_site_tells_and_another_goes_on_where_it_was(cases: list[AlertCase], kind: str) -> None:
+def test_only_the_active_site_notifies_and_the_standby_resumes_from_its_state(
+    cases: list[AlertCase], kind: str
+) -> None:
     """Both follow the same notes. Who does not tell sends nothing, and knows all when its time comes."""
     case = AlertCase(kind)
     cases.append(case)
@@ -266,7 +268,7 @@ def test_one_site_tells_and_another_goes_on_where_it_was(cases: list[AlertCase],
     told.close()
 
 
-def test_a_probe_that_fails_again_is_told_again(cases: list[AlertCase]) -> None:
+def test_a_probe_that_fails_again_notifies_again(cases: list[AlertCase]) -> None:
     """Though the log says nothing new of its jobs, and a receiver would take no id twice."""
     case = AlertCase("webhook")
     cases.append(case)
@@ -279,7 +281,7 @@ def test_a_probe_that_fails_again_is_told_again(cases: list[AlertCase]) -> None:
     assert words(case, "webhook") == ["opened", "resolved"] * 3
 
 
-def test_a_clock_that_is_put_back_holds_nothing_up(cases: list[AlertCase], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_backward_clock_jump_does_not_delay_a_retry(cases: list[AlertCase], monkeypatch: pytest.MonkeyPatch) -> None:
     case = AlertCase("pagerduty")
     cases.append(case)
     case.servers["pagerduty"].faults.append(Fault(429))
@@ -294,7 +296,7 @@ def test_a_response_that_arrives_during_a_switchover_is_recorded(cases: list[Ale
     cases.append(case := AlertCase("slack"))
     case.alerting.broken(problem(1, case.now))
     case.alerting.step()
-    until(lambda: case.servers["slack"].told, "the message")
+    until(lambda: case.servers["slack"].notifications, "the message")
     case.alerting.step(tells=False)
     case.restart()
     case.run(MINUTE, 10_000)

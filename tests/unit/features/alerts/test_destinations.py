@@ -61,11 +61,11 @@ def test_destinations_add_to_the_receivers_and_each_has_its_receipt(case, inbox)
     assert states(case, other) == dict.fromkeys(["webhook", "#data", "#billing"], "sent")
     assert counts(case) == {"#data": 2, "#billing": 2}
     assert sorted(inbox.recipients) == [("a@example.com",), ("b@example.com",)]
-    assert len(case.servers["webhook"].told) == 2
+    assert len(case.servers["webhook"].notifications) == 2
     assert case.slack.throttled == 0
 
 
-def test_in_an_alert_of_a_contract_a_destination_hears_only_of_its_own_series(case):
+def test_a_destination_gets_only_its_own_series_of_a_contract_alert(case):
     case.notify("load", "#data")
     case.notify("invoices", "#billing")
     case.fail("invoices", by_series=False, message="KeyError: iban")
@@ -75,7 +75,7 @@ def test_in_an_alert_of_a_contract_a_destination_hears_only_of_its_own_series(ca
     assert [word in message.text for word in ("load", "disk full", "invoices", "iban")] == [True, True, False, False]
 
 
-def test_a_new_destination_hears_of_a_failing_series_and_a_removed_one_gets_only_the_ending(case):
+def test_a_new_destination_gets_an_open_alert_and_a_removed_one_only_its_end(case):
     case.notify("load", "#data")
     case.fail("load", remind_ms=HOUR)
     case.run(10_000)

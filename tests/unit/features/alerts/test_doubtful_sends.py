@@ -33,7 +33,7 @@ def test_a_condition_that_is_over_gets_only_its_ending_after_a_doubtful_opening(
         case.run(1_000)
         case.alerting.only("DRIFT", ())
         case.run(2 * HOUR, MINUTE)
-        assert [word for word, _ in server.told] == ["opened", "resolved"]
+        assert [word for word, _ in server.notifications] == ["opened", "resolved"]
 
 
 @pytest.mark.parametrize("kind", ["slack", "teams"])
@@ -63,7 +63,7 @@ def test_an_opening_from_a_paused_validator_does_not_stay_open_at_pagerduty(paus
         del paused.dispatch
         paused.dispatch()
         paused.take({}, case.now, 30)
-        assert [word for word, _ in server.told] == ["opened", "resolved", "opened"]
+        assert [word for word, _ in server.notifications] == ["opened", "resolved", "opened"]
         case.run(paused_ms + 2 * MINUTE, paused_ms // 10)
         assert server.open == {}
         case.run(100 * HOUR, HOUR)
@@ -85,7 +85,7 @@ def test_a_new_count_from_a_paused_validator_does_not_stay_open_at_pagerduty():
         paused.dispatch()
         paused.take({}, case.now, 30)
         case.run(2 * MINUTE, 10_000)
-        assert [word for word, _ in case.servers["pagerduty"].told] == ["opened", "resolved"] * 2
+        assert [word for word, _ in case.servers["pagerduty"].notifications] == ["opened", "resolved"] * 2
 
 
 def test_an_ending_is_sent_once_if_every_request_was_answered():

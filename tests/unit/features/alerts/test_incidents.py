@@ -72,7 +72,7 @@ def test_thirty_dependants_give_each_receiver_one_opening_one_update_and_one_rec
 
 
 @pytest.mark.parametrize("hidden_by", ["filter", "silence"])
-def test_a_receiver_that_does_not_hear_of_the_root_hears_of_its_own_series(watched, hidden_by):
+def test_a_receiver_not_notified_of_the_root_is_notified_of_its_own_series(watched, hidden_by):
     site = watched(**{"import": {}, "report": AFTER})
     if hidden_by == "filter":
         site.use_receivers(webhook=replace(site.case.receivers["webhook"], contracts=("report*",)))

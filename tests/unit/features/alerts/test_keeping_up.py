@@ -30,7 +30,7 @@ def test_none_of_5000_open_alerts_expires_at_alertmanager_in_ten_minutes():
             server.bodies.clear()
             step_slowly(case, MINUTE)
             assert min(server.ends.values()) - case.now > 3.5 * MINUTE
-        assert [word for word, _ in server.told] == ["opened"] * 5_000
+        assert [word for word, _ in server.notifications] == ["opened"] * 5_000
 
 
 def test_a_batch_is_repeated_after_an_outage_and_ends_its_alerts_together():

@@ -63,7 +63,7 @@ def pass_minutes(site, minutes):
 
 
 @pytest.mark.parametrize("restarts", [False, True])
-def test_one_message_follows_its_incident_and_its_thread_has_the_rest(case, restarts):
+def test_an_incident_edits_one_message_and_posts_updates_in_its_thread(case, restarts):
     between = case.restart if restarts else lambda: None
     _, message = open_incident(case, by_series=False, profile=Profile("data", runbook=RUNBOOK))
     assert message.colour == "red"
@@ -303,7 +303,7 @@ def test_the_recovery_keeps_the_value_that_missed(case):
 
 
 @pytest.mark.parametrize("name", ["two\nlines", "x" * 200])
-def test_a_series_with_an_unusual_name_does_not_affect_itself(case, name):
+def test_a_series_with_an_unusual_name_is_not_listed_as_its_own_dependant(case, name):
     case.fail(name)
     case.run(5_000)
     (message,) = case.slack.channels["#all"]
@@ -364,7 +364,7 @@ def test_the_message_says_how_late_an_overdue_run_has_ended(watched):
     assert " after its 00:02" in message.text
 
 
-def test_programs_keep_a_recovered_root_but_their_title_names_what_still_fails():
+def test_payloads_keep_a_recovered_root_and_title_the_failing_dependant():
     root = BrokenJob("acme/a/b/c/1", {}, {}, 0, 1, series="src", message="OSError: disk full", what="failed")
     dependant = BrokenJob("acme/a/b/c/2", {}, {}, 0, 1, series="dep", message="KeyError: day", what="failed")
     news = AlertNotification("id", 1, True, "acme", "src", "VIOLATED", 1, (root, dependant), 0, 0, "")

@@ -27,7 +27,7 @@ def case() -> Iterator[AlertCase]:
     made.close()
 
 
-def test_a_message_says_which_job_owes_what_since_when_and_where_the_proof_is(case: AlertCase) -> None:
+def test_a_message_has_the_job_unmet_requirement_time_and_proof(case: AlertCase) -> None:
     case.alerting.broken(problem(7, case.now, job=JOB))
     case.run(MINUTE)
     lacks = "accuracy was 0.907; the contract requires at least 0.92"
@@ -86,7 +86,7 @@ def test_the_manuals_example_has_the_members_of_a_real_message(case: AlertCase) 
     assert members(json.loads(example)) == members(case.servers["webhook"].bodies[0])
 
 
-def test_the_end_says_how_long_it_took_and_counts_the_jobs(case: AlertCase) -> None:
+def test_a_resolution_has_the_duration_and_the_job_count(case: AlertCase) -> None:
     for number in range(12):
         case.alerting.broken(problem(number, case.now, "DRIFT"))
     case.run(90 * MINUTE, MINUTE)
@@ -102,7 +102,7 @@ def test_the_end_says_how_long_it_took_and_counts_the_jobs(case: AlertCase) -> N
 @pytest.mark.parametrize(
     "name", ["<!channel>", "*x*", "`*x*` @here", "a & b < c > d &lt;", "_x_ ~y~\n<@U1>", "x" * 500]
 )
-def test_no_name_or_value_is_a_markup_in_slack(case: AlertCase, name: str) -> None:
+def test_names_and_values_cannot_inject_slack_markup(case: AlertCase, name: str) -> None:
     """The receiver fails on a control character, and on any mark-up outside of backticks."""
     more = {"job": f"acme/a/b/c/{name}", "owed": {name: name}, "got": {name: name}, "text": name, "proof": name}
     case.alerting.broken(problem(1, case.now, **more)._replace(contract=name, tenant=name))
@@ -110,7 +110,7 @@ def test_no_name_or_value_is_a_markup_in_slack(case: AlertCase, name: str) -> No
     (text,) = case.servers["slack"].texts  # type: ignore[attr-defined]
     assert len(text) < 4_000
     assert name[:3].strip("`") in text
-    assert all(len(server.told) == 1 for server in case.servers.values()), "others take it too"
+    assert all(len(server.notifications) == 1 for server in case.servers.values()), "others take it too"
 
 
 def test_a_webhook_never_grows_over_its_limit(case: AlertCase) -> None:
@@ -123,7 +123,7 @@ def test_a_webhook_never_grows_over_its_limit(case: AlertCase) -> None:
     assert 0 < len(event["data"]["jobs"]) < 5
 
 
-def test_pagerduty_has_its_providers_address_unless_another_is_configured() -> None:
+def test_pagerduty_uses_the_default_url_unless_another_is_configured() -> None:
     """Read only; nothing is sent."""
     chosen = kind_of("oncall", ReceiverOptions("pagerduty", key=ROUTING_KEY))
     assert isinstance(chosen, PagerDuty)
@@ -133,7 +133,7 @@ def test_pagerduty_has_its_providers_address_unless_another_is_configured() -> N
     assert other.url == "https://events.eu.pagerduty.com/v2/enqueue"
 
 
-def test_no_secret_lies_in_the_notes(case: AlertCase) -> None:
+def test_no_secret_is_stored_in_the_notes(case: AlertCase) -> None:
     case.servers["webhook"].faults.extend([])
     case.alerting.broken(problem(1, case.now))
     case.run(HOUR, MINUTE)
@@ -143,7 +143,7 @@ def test_no_secret_lies_in_the_notes(case: AlertCase) -> None:
         assert secret.encode() not in kept
 
 
-def test_every_message_is_one_that_its_signature_fits(case: AlertCase) -> None:
+def test_the_webhook_signature_is_valid_for_non_ascii_and_escaped_text(case: AlertCase) -> None:
     """Also with letters that JSON may write in two ways: what is signed is what is sent."""
     case.alerting.broken(problem(1, case.now, text='é € \U0001f600 / \\ "'))
     case.run(MINUTE)

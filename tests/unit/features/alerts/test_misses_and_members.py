@@ -10,7 +10,7 @@ from finality.core.event import DELAYED, ORDER_LABEL
 from finality.features.alerts.outbox.miss_records import miss_of
 from finality.features.alerts.rules.drift import Drift
 from finality.features.alerts.rules.open_jobs import OpenJobAlerts
-from finality.features.self_monitoring.problem_grouping import Finding
+from finality.features.self_monitoring.problem_grouping import MonitorProblem
 from finality.index.job_query import JobQuery
 from support.across_runs.dependent_runs import MINUTE, SECOND, run
 from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT
@@ -197,7 +197,7 @@ def test_a_failed_rerun_does_not_reopen_an_aged_alert_but_a_new_attempt_does(rer
             miss.rerun = started
             case.alerting.outbox.add(miss, case.now)
             case.run(70 * 60_000, 60_000)
-        assert [word for word, _ in case.servers["webhook"].told] == ["opened", "resolved"] * openings
+        assert [word for word, _ in case.servers["webhook"].notifications] == ["opened", "resolved"] * openings
 
 
 @pytest.mark.parametrize("has_failed", [False, True])
@@ -240,7 +240,7 @@ def test_a_run_that_waits_for_finality_itself_does_not_drift(watched, name, subj
     site = watched(load={"settle": "1h"})
     site.run("load", "FAILED")
     alerts = OpenJobAlerts(site.jobs, site.case.alerting, site.problems.problem, None, site.case)
-    list(alerts.check_drift(Drift(1), lambda run: Finding(name, subject, "").holds_jobs_of(*run.origin)))
+    list(alerts.check_drift(Drift(1), lambda run: MonitorProblem(name, subject, "").holds_jobs_of(*run.origin)))
     assert site.sent() == sent
 
 

@@ -19,7 +19,7 @@ class Killed(BaseException):
 
 def play_with_a_crash(site, writes_left):
     """The validator dies before its nth write to the notes. Returns whether it got that far."""
-    write = site.case.kept.notes.say
+    write = site.case.kept.notes.put_note
     writes = count(writes_left, -1)
 
     def dying(key, *rest):
@@ -27,7 +27,7 @@ def play_with_a_crash(site, writes_left):
             raise Killed
         write(key, *rest)
 
-    site.case.kept.notes.say = dying
+    site.case.kept.notes.put_note = dying
     has_died = False
     story = [("import", "FAILED"), ("report", "FAILED"), ("other", "FAILED")]
     for name, phase in [*story, *((name, "SUCCEEDED") for name, _ in story)]:
@@ -51,10 +51,12 @@ def test_a_crash_before_any_write_loses_no_notification_and_adds_none(tmp_path_f
     for step in count():
         site = WatchedSite(tmp_path_factory.mktemp("site"), monkeypatch, contracts)
         has_died = play_with_a_crash(site, step)
-        vars(site.case.kept.notes).pop("say", None)
+        vars(site.case.kept.notes).pop("put_note", None)
         site.close()
         server = site.case.servers["webhook"]
-        assert [word for word, _ in server.told if word != "reminder"] == ["opened"] * 2 + ["resolved"] * 2, step
+        assert [word for word, _ in server.notifications if word != "reminder"] == ["opened"] * 2 + ["resolved"] * 2, (
+            step
+        )
         assert {job["series"] for body in server.bodies for job in body["data"]["jobs"]} == {
             "import",
             "report",

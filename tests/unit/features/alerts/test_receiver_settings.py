@@ -13,7 +13,7 @@ from finality.features.alerts.receivers.factory import kind_of
 from finality.features.alerts.service import Alerting
 from finality.runtime.log_lines import secrets_of
 from finality.settings import Context, load_context
-from support.api.kept_notes import KeptNotes
+from support.api.kept_notes import InMemoryNotes
 from support.web.alert_receivers import SECRET
 
 SITE = '[sites.primary.kafka]\n"bootstrap.servers" = "127.0.0.1:1"\n'
@@ -44,7 +44,7 @@ def receiver(text: str) -> str:
         f'kind = "webhook"\nurl = "http://127.0.0.1:8000/hook"\nkey = "{SECRET}"',
     ],
 )
-def test_what_users_have_is_taken(tmp_path: Path, text: str) -> None:
+def test_valid_receiver_settings_are_accepted_and_keep_the_fingerprint(tmp_path: Path, text: str) -> None:
     context = loaded(tmp_path, receiver(text))
     kind_of("oncall", context.alerts.receivers["oncall"])
     assert context.fingerprint == loaded(tmp_path, "").fingerprint, "no voter computes anything else"
@@ -77,7 +77,7 @@ def test_what_users_have_is_taken(tmp_path: Path, text: str) -> None:
         ('kind = "webhook"\nurl = "https://example.com"\nkey = "k"\ncauses = ["LATE"]', "LATE"),
     ],
 )
-def test_what_is_wrong_is_said_with_its_place(tmp_path: Path, text: str, says: str) -> None:
+def test_an_invalid_receiver_is_reported_with_its_location_and_no_secret(tmp_path: Path, text: str, says: str) -> None:
     with pytest.raises(UsageError) as caught:
         loaded(tmp_path, receiver(text))
     assert says in str(caught.value)
@@ -95,13 +95,13 @@ def test_what_is_wrong_is_said_with_its_place(tmp_path: Path, text: str, says: s
         ('receivers."on call" = {kind = "slack", url = "https://x.example"}', "may contain only letters, digits"),
     ],
 )
-def test_so_are_the_other_settings(tmp_path: Path, text: str, says: str) -> None:
+def test_invalid_alert_settings_are_rejected(tmp_path: Path, text: str, says: str) -> None:
     with pytest.raises(UsageError, match=says):
         loaded(tmp_path, "[alerts]\n" + text)
 
 
 @pytest.mark.parametrize("key", ["secret", "whsec_", "whsec_c2hvcnQ=", "whsec_?", SECRET.removeprefix("whsec_"), "ü"])
-def test_a_webhooks_key_is_as_its_standard_says(tmp_path: Path, key: str) -> None:
+def test_a_webhook_key_in_the_wrong_format_is_rejected(tmp_path: Path, key: str) -> None:
     context = loaded(tmp_path, receiver(f'kind = "webhook"\nurl = "https://example.com"\nkey = "{key}"'))
     with pytest.raises(
         UsageError, match=r"^alerts\.receivers\.oncall: a webhook key must be whsec_ followed by 24 to 64"
@@ -109,7 +109,7 @@ def test_a_webhooks_key_is_as_its_standard_says(tmp_path: Path, key: str) -> Non
         kind_of("oncall", context.alerts.receivers["oncall"])
 
 
-def test_a_key_may_lie_in_a_file_beside_the_configuration(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_key_file_is_read_relative_to_the_configuration(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir("/")
     row = 'kind = "webhook"\nurl = "https://example.com"\nkey_file = "oncall.key"'
     options = loaded(tmp_path, receiver(row)).alerts.receivers["oncall"]
@@ -134,5 +134,5 @@ def test_logs_leave_out_keys_and_addresses_that_are_secret(tmp_path: Path) -> No
 def test_settings_accept_the_durations_of_contracts(tmp_path, text):
     tables = {"alerts": "quiet", "snapshots": "interval", "kubernetes": "watch_timeout", "fleets.a": "window"}
     context = loaded(tmp_path, "".join(f'[{table}]\n{name} = "{text}"\n' for table, name in tables.items()))
-    with closing(Alerting(context.alerts, KeptNotes(), SystemClock())) as alerting:
+    with closing(Alerting(context.alerts, InMemoryNotes(), SystemClock())) as alerting:
         assert alerting._quiet == 5_400_000

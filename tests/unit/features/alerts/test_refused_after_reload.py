@@ -27,9 +27,9 @@ def test_a_refused_opening_and_a_refused_resolution_are_each_retried_once():
     case.run(MINUTE, 10_000)
     reload()
     assert server.requests == 2
-    assert server.told == []
+    assert server.notifications == []
     reload()
-    assert [kind for kind, _ in server.told] == ["opened"]
+    assert [kind for kind, _ in server.notifications] == ["opened"]
 
     server.faults.append(Fault(400))
     case.alerting.mended("VIOLATED", problem(1, case.now).job)
@@ -48,7 +48,7 @@ def probe(case):
 
 
 @pytest.mark.parametrize("cause", ["VIOLATED", "DRIFT"])
-def test_a_refused_destination_decides_no_reload_and_gets_no_repeat(cause):
+def test_a_rejected_destination_does_not_fail_a_reload_and_is_not_retried(cause):
     with closing(TeamCase()) as case:
         case.notify("load", "#gone")
         case.fail("load", cause)
@@ -68,6 +68,6 @@ def test_a_refusal_by_the_receivers_own_channel_fails_the_probe():
 
 
 @pytest.mark.parametrize(("setting", "changed"), [(("allow", "acme"), []), (("key",), ["bot"]), ((), ["bot"])])
-def test_a_new_list_of_destinations_puts_no_receiver_on_trial(setting, changed):
+def test_changing_only_the_destinations_does_not_mark_a_receiver_as_changed(setting, changed):
     new = SimpleNamespace(usable=SimpleNamespace(alerts=SimpleNamespace(receivers={"bot": SimpleNamespace(plugin="")})))
     assert _changed_receivers(new, [("alerts", "receivers", "bot", *setting)], {}) == changed

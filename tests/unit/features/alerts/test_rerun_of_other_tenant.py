@@ -3,7 +3,7 @@
 import pytest
 
 from finality.features.alerts.rules.misses_from_entries import _add_error
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from support.across_runs.dependent_runs import MINUTE
 
 
@@ -15,6 +15,6 @@ def test_only_its_own_tenant_gets_the_error_of_a_rerun(watched, tenant, shown):
     site.wait(5 * MINUTE)
     outbox = site.case.alerting.outbox
 
-    _add_error(job, Run(job=f"{tenant}/canonical/prod/run/again", message="disk full"), outbox)
+    _add_error(job, StoredRun(job=f"{tenant}/canonical/prod/run/again", message="disk full"), outbox)
 
     assert outbox.misses.latest("subject", job).run.message == shown

@@ -175,7 +175,7 @@ def test_a_summary_survives_a_restart_resolves_last_and_hides_no_later_failure(s
     assert text.endswith("12 series of acme are OK again")
 
 
-def test_reminders_come_until_somebody_acknowledges(site):
+def test_reminders_repeat_until_the_alert_is_acknowledged(site):
     here = site(remindEvery="1h", groupBy="series")
     here.ends("billing", "VIOLATED", contract=NIGHTLY)
     here.case.run(5_000)
@@ -183,7 +183,7 @@ def test_reminders_come_until_somebody_acknowledges(site):
     opened = here.case.now - 5_000
     assert [kind for kind, _ in here.sent(150 * MINUTE)] == ["opened", "reminder", "reminder"]
     says = {"opened": opened, "owner": "on-call", "at": here.case.now}
-    here.case.kept.notes.say(note_key(ACKNOWLEDGEMENTS.kind, first["data"]["alert"]), says, here.case.wall_ns())
+    here.case.kept.notes.put_note(note_key(ACKNOWLEDGEMENTS.kind, first["data"]["alert"]), says, here.case.wall_ns())
     assert here.sent(3 * HOUR) == []
     here.ends("billing", "SATISFIED", contract=NIGHTLY)
     assert [kind for kind, _ in here.sent()] == ["resolved"]
@@ -203,13 +203,13 @@ def test_labels_route_an_alert_and_an_unknown_receiver_loses_none(site):
 def test_a_silence_of_one_series_leaves_the_others_alone(site):
     here = site()
     silence = Silence("acme", "*", "migration", "on-call", here.case.now, here.case.now + HOUR, series="billing")
-    here.case.kept.notes.say(note_key(SILENCE, "1"), msgspec.to_builtins(silence), here.case.wall_ns())
+    here.case.kept.notes.put_note(note_key(SILENCE, "1"), msgspec.to_builtins(silence), here.case.wall_ns())
     for series in ("billing", "ranking"):
         here.ends(series, "VIOLATED")
     assert here.sent() == [("opened", "ranking (acme) failed")]
 
 
-def test_imported_history_pages_nobody_but_events_delayed_by_an_outage_do(site):
+def test_imported_history_does_not_page_but_events_delayed_by_an_outage_do(site):
     here = site()
     here.case.now += 400 * HOUR
     here.outages.beat(here.case.now)

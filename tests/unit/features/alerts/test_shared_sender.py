@@ -8,7 +8,7 @@ from finality.core.notes import Notes
 from finality.features.alerts import rate_limited_sender
 from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.rate_limited_sender import Senders
-from finality.features.alerts.receivers.interface import Rhythm, Verdict, verdict_of
+from finality.features.alerts.receivers.interface import SendPolicy, Verdict, verdict_of
 from finality.settings import ReceiverOptions
 
 OPTIONS = ReceiverOptions("webhook", "https://hook.example.com/")
@@ -18,7 +18,7 @@ GAP_MS = 1_000
 class Receiver:
     """It takes the place of the thread that sends, and is the clock too. Each response arrives with the next poll."""
 
-    rhythm = Rhythm(gap=GAP_MS)
+    send_policy = SendPolicy(min_interval_ms=GAP_MS)
 
     def __init__(self):
         self.now_ms = 0

@@ -37,14 +37,14 @@ def at(text: str) -> int:
 def hush(case: AlertCase, span: int, **more: object) -> None:
     made = Silence("acme", "night*", "new disks", "me", case.now, case.now + span)
     made = msgspec.structs.replace(made, **more)
-    case.kept.notes.say(note_key(SILENCE, "s1"), msgspec.to_builtins(made), case.wall_ns(), made.ends * 10**6)
+    case.kept.notes.put_note(note_key(SILENCE, "s1"), msgspec.to_builtins(made), case.wall_ns(), made.ends * 10**6)
 
 
 def words(case: AlertCase) -> dict[str, list[str]]:
-    return {kind: [word for word, _ in server.told] for kind, server in case.servers.items()}
+    return {kind: [word for word, _ in server.notifications] for kind, server in case.servers.items()}
 
 
-def test_nothing_is_sent_and_what_is_still_broken_is_told_at_the_end(case: AlertCase) -> None:
+def test_a_silence_sends_nothing_until_it_expires_then_sends_open_alerts(case: AlertCase) -> None:
     hush(case, HOUR)
     case.alerting.broken(problem(1, case.now))
     case.alerting.broken(problem(1, case.now, "DRIFT"))
@@ -59,16 +59,16 @@ def test_nothing_is_sent_and_what_is_still_broken_is_told_at_the_end(case: Alert
     assert words(case) == {kind: ["opened"] for kind in KINDS}
 
 
-def test_a_silence_that_is_taken_back_ends_at_once(case: AlertCase) -> None:
+def test_a_removed_silence_ends_immediately(case: AlertCase) -> None:
     hush(case, HOUR)
     case.alerting.broken(problem(1, case.now))
     case.run(MINUTE)
-    case.kept.notes.say(note_key(SILENCE, "s1"), None, case.wall_ns())
+    case.kept.notes.put_note(note_key(SILENCE, "s1"), None, case.wall_ns())
     case.run(MINUTE)
     assert words(case) == {kind: ["opened"] for kind in KINDS}
 
 
-def test_what_a_later_job_made_good_is_not_told_at_the_end(case: AlertCase) -> None:
+def test_a_failure_that_recovered_during_a_silence_is_never_sent(case: AlertCase) -> None:
     hush(case, HOUR)
     case.alerting.broken(problem(1, case.now))
     case.run(50 * MINUTE, MINUTE)
@@ -78,7 +78,7 @@ def test_what_a_later_job_made_good_is_not_told_at_the_end(case: AlertCase) -> N
     assert all(server.requests == 0 for server in case.servers.values())
 
 
-def test_an_alert_that_was_told_before_stays_and_its_end_is_not_held_back(case: AlertCase) -> None:
+def test_an_alert_sent_before_a_silence_stays_open_and_its_resolution_is_sent(case: AlertCase) -> None:
     """An Alertmanager would take silence for its end, so it goes on to hear of what is open."""
     case.alerting.broken(problem(1, case.now, "DRIFT"))
     case.run(MINUTE)
@@ -115,17 +115,17 @@ def test_another_contract_is_not_covered(case: AlertCase) -> None:
         ("Sun 02:30", "2026-10-25T12:00", "2026-10-25T00:30"),  # comes twice: the first one
     ],
 )
-def test_times_that_come_back_are_local(text: str, now: str, latest: str) -> None:
+def test_recurring_times_use_the_local_zone(text: str, now: str, latest: str) -> None:
     assert every_of(text).latest(at(now), ZURICH) == at(latest)
 
 
 @pytest.mark.parametrize("text", ["", "Sat", "25:00", "Sat 22:60", "S 22:00", "T 1:00", "Mon-Tue-Wed 1:00", "x 22:00"])
-def test_other_words_are_refused_with_an_example(text: str) -> None:
+def test_an_invalid_recurrence_is_rejected_with_an_example(text: str) -> None:
     with pytest.raises(UsageError, match="use 'Sat 22:00'"):
         every_of(text)
 
 
-def test_a_silence_that_comes_back_is_on_for_its_time_only() -> None:
+def test_a_recurring_silence_is_active_only_in_its_window() -> None:
     weekly = Silence("*", "*", "backup", "me", at("2026-03-07T21:30"), 0, "Sat 22:00", "Europe/Zurich", 2 * HOUR)
     assert [
         weekly.until(at(now)) and 1
@@ -155,7 +155,7 @@ def test_a_silence_that_comes_back_is_on_for_its_time_only() -> None:
         ({"every": "Sat 22:00", "lasts": HOUR, "zone": "Zurich"}, "use a name like Europe/Berlin"),
     ],
 )
-def test_a_silence_that_makes_no_sense_is_refused(more: dict[str, object], says: str) -> None:
+def test_an_invalid_silence_is_rejected(more: dict[str, object], says: str) -> None:
     good = Silence("*", "*", "backup", "me", 10, 20)
     check_silence(good, 15)
     with pytest.raises(UsageError, match=says):

@@ -133,6 +133,6 @@ def test_a_channel_name_may_have_vowel_signs(name):
 
 
 @pytest.mark.parametrize("name", ["general", "CRITICALJOBS", "#a b", "#a\u202e"])
-def test_other_text_is_no_channel(name):
+def test_an_invalid_channel_name_is_rejected(name):
     with pytest.raises(UsageError, match="not a destination"):
         parse_destination(name)

@@ -24,7 +24,7 @@ def opened(cause: str = "VIOLATED", jobs: int = 1) -> StoredAlert:
 
 
 @pytest.mark.parametrize("cause", ENDINGS)
-def test_bad_endings_are_over_when_a_later_job_met_the_contract_and_all_was_quiet(cause: str) -> None:
+def test_an_outcome_alert_resolves_after_a_later_success_and_a_quiet_period(cause: str) -> None:
     alert = opened(cause)
     assert not alert.look(T + 10 * HOUR, HOUR), "a quiet time alone proves nothing"
     assert not alert.meet(T), "it did not end later"
@@ -39,13 +39,13 @@ def test_bad_endings_are_over_when_a_later_job_met_the_contract_and_all_was_quie
     assert (alert.is_open, alert.count, alert.most) == (False, 0, 2)
 
 
-def test_a_contract_whose_jobs_ended_for_good_is_forgotten_with_them() -> None:
+def test_an_alert_without_further_runs_closes_after_30_days() -> None:
     alert = opened()
     assert not alert.look(T + 30 * 24 * HOUR - 1, HOUR)
     assert alert.look(T + 30 * 24 * HOUR, HOUR)
 
 
-def test_drift_is_over_when_every_job_is_mended() -> None:
+def test_a_drift_alert_resolves_when_every_job_has_recovered() -> None:
     alert = opened("DRIFT", jobs=3)
     assert not alert.meet(T + HOUR), "another job's end mends no drift"
     assert not alert.mend("acme/canonical/nightly/training/other", T + MINUTE)
@@ -55,7 +55,7 @@ def test_drift_is_over_when_every_job_is_mended() -> None:
     assert alert.look(T + MINUTE, HOUR), "at once: it is certain"
 
 
-def test_one_that_comes_back_soon_keeps_its_id_and_does_not_flap() -> None:
+def test_an_alert_that_reopens_soon_keeps_its_id_and_does_not_flap() -> None:
     alert = opened("PROBE")
     first = alert.id
     job = problem(0, T).job
@@ -75,7 +75,7 @@ def test_one_that_comes_back_soon_keeps_its_id_and_does_not_flap() -> None:
     assert alert.id != first, "another day, another alert"
 
 
-def test_what_the_log_says_again_after_a_restart_changes_nothing() -> None:
+def test_entries_replayed_after_a_restart_do_not_change_an_alert() -> None:
     """Neither a job that is in the alert, nor one that was mended, nor those of an alert that is over."""
     alert = opened(jobs=2)
     alert.mend(problem(0, T).job, T + MINUTE)
@@ -106,7 +106,7 @@ def test_an_alert_of_any_size_fits_into_a_record() -> None:
     assert alert.look(T, HOUR)
 
 
-def test_whoever_begins_anew_says_which_jobs_are_still_broken() -> None:
+def test_resynchronizing_keeps_only_the_jobs_that_are_still_broken() -> None:
     alert = opened("DRIFT", jobs=3)
     assert not alert.keep_only({short_name(problem(number, T).job) for number in range(5)}, T + MINUTE)
     assert alert.keep_only({short_name(problem(1, T).job)}, T + MINUTE)

@@ -6,11 +6,13 @@ import msgspec
 import pytest
 
 from finality.features.alerts.alert_state import BrokenJob, described
-from finality.features.alerts.notification import AlertNotification, brief_of
+from finality.features.alerts.brief import brief_of
+from finality.features.alerts.notification import AlertNotification
 from finality.features.alerts.run_description import missed_slot_of, what_happened, what_missed
 from finality.features.alerts.time_format import to_second, written
+from finality.features.alerts.title import title_of
 from finality.features.schedules.missed_slot_facts import MissedSlot
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from support.api.alert_case import problem
 
 
@@ -45,13 +47,13 @@ def test_a_stored_job_keeps_its_times_and_leaves_those_in_its_error_alone():
 
 def test_a_missed_slot_is_described_from_its_metrics_whatever_its_texts_say():
     facts = MissedSlot("ended", ns("2024-01-05T02:05:10Z"), lacks_start=True, had_other_run=True)
-    run = Run(reason="NEVER_BEGAN", metrics=facts.metrics, word="no run began by 2020-01-01T09:00Z")
+    run = StoredRun(reason="NEVER_BEGAN", metrics=facts.metrics, word="no run began by 2020-01-01T09:00Z")
     assert missed_slot_of(run) == facts
     assert written(what_missed(run)) == "no run had ended by 02:05:10 UTC"
 
 
 def test_a_missed_interval_in_the_log_of_an_earlier_release_is_decoded():
-    run = Run(reason="NEVER_BEGAN", slot="1", end=str(ns("2024-01-05T02:05:10Z")))
+    run = StoredRun(reason="NEVER_BEGAN", slot="1", end=str(ns("2024-01-05T02:05:10Z")))
     run.word = "no run succeeded by 2024-01-05T02:05Z"
     run.message = "No run had succeeded by 2024-01-05T02:05:10Z, although one is expected at least every 6h."
     assert what_happened(run) == ("missed its slot",)
@@ -66,5 +68,5 @@ def test_a_job_that_an_earlier_release_stored_is_decoded():
         "a/b/c/d/e", {}, {}, 0, 0, series="load", message="x", what="missed its slot at 02:00 UTC", text=text
     )
     news = AlertNotification("id", 1, True, "a", "load", "VIOLATED", 1, (job,), 0, 0, "").for_people()
-    assert news.title == "load (a) missed its slot at 02:00 UTC"
+    assert title_of(news) == "load (a) missed its slot at 02:00 UTC"
     assert brief_of(news) == [("Note", "its rerun was cancelled"), ("Needed by", "report")]

@@ -36,7 +36,7 @@ def tried(folder: Path, servers: dict[str, Receiver], *words: str) -> CommandRes
     return finality("--config", "finality.toml", "alerts", "test", *words, folder=folder)
 
 
-def test_each_receiver_takes_a_test_and_its_end(servers: dict[str, Receiver], tmp_path: Path) -> None:
+def test_each_receiver_accepts_a_test_alert_and_its_resolution(servers: dict[str, Receiver], tmp_path: Path) -> None:
     done = tried(tmp_path, servers, "--json")
     assert done.code == 0, done
     assert faults_of("alerts-test", done.document) == []
@@ -44,11 +44,11 @@ def test_each_receiver_takes_a_test_and_its_end(servers: dict[str, Receiver], tm
     assert answers == [(f"my-{kind}", message, True) for kind in KINDS for message in ("opened", "resolved")]
     for kind, server in servers.items():
         wanted = ["opened"] if kind == "alertmanager" else ["opened", "resolved"]  # Its alert ends by `endsAt`.
-        assert [word for word, _ in server.told] == wanted, kind
+        assert [word for word, _ in server.notifications] == wanted, kind
         assert "TEST, nothing is wrong: this is a sample alert" in str(server.bodies[0]), kind
 
 
-def test_one_that_refuses_is_named(servers: dict[str, Receiver], tmp_path: Path) -> None:
+def test_a_receiver_that_rejects_the_test_alert_is_reported(servers: dict[str, Receiver], tmp_path: Path) -> None:
     servers["pagerduty"].faults.extend([Fault(403), Fault(403)])
     done = tried(tmp_path, servers, "my-pagerduty")
     assert done.code == 1
@@ -64,7 +64,7 @@ def test_a_rate_limit_is_not_blamed_on_the_configuration(servers: dict[str, Rece
     assert done.err.endswith("its rate limit is reached, so try again later\n")
 
 
-def test_an_unknown_one_and_none_at_all_are_wrong_usage(servers: dict[str, Receiver], tmp_path: Path) -> None:
+def test_an_unknown_receiver_or_no_receivers_is_a_usage_error(servers: dict[str, Receiver], tmp_path: Path) -> None:
     done = tried(tmp_path, servers, "oncall")
     assert done.code == 2, done
     assert "use one of my-pagerduty, my-alertmanager" in done.err, done

@@ -11,7 +11,7 @@ from finality.features.alerts.version_4_attempts import reports as reports_modul
 from finality.features.alerts.version_4_attempts import watch
 from finality.features.objectives.counted_runs import CountedRun
 from finality.features.objectives.report_csv import unmet_text
-from finality.index.runs import decode_run, merge_entries
+from finality.index.run_merging import decode_run, inherit, merge_entries
 from finality.index.timeline.adapter.version_4.attempt_metrics import decode_result
 from finality.index.timeline.adapter.version_4.inherited_results import apply_earlier_result
 from finality.index.waiting_reasons import standing_miss_of
@@ -261,7 +261,7 @@ def test_the_result_is_sent_once_and_is_the_same_when_entries_are_read_backwards
     entries = list(map(encode, site.entries))
     backwards, *earlier = map(decode_run, reversed(entries))
     for entry in earlier:
-        backwards.inherit(entry)
+        inherit(backwards, entry)
     apply_earlier_result(backwards)
     for one in (run, backwards, merge_entries(entries)):
         assert one.miss == "VIOLATED"

@@ -9,7 +9,7 @@ from finality.features.alerts.outbox.miss_records import Miss
 from finality.features.alerts.outbox.receipts import Receiver
 from finality.features.alerts.outbox.state_machine import Outbox
 from finality.features.alerts.rules import misses_from_entries
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.options import ReceiverOptions
 
 NOW = 1_800_000_000_000
@@ -23,7 +23,7 @@ NOW = 1_800_000_000_000
 def test_the_time_in_batches_shortens_the_wait(monkeypatch, stored_ago, certified_ago, wait):
     monkeypatch.setattr(misses_from_entries, "changed_ms", lambda place: place)
     row = SimpleNamespace(place=NOW - certified_ago)
-    waited = misses_from_entries._time_in_batches(row, Run(stored=str((NOW - stored_ago) * 10**6)), NOW)
+    waited = misses_from_entries._time_in_batches(row, StoredRun(stored=str((NOW - stored_ago) * 10**6)), NOW)
     outbox = Outbox(60_000, [Receiver("team", ReceiverOptions("webhook"))], {}, (), NOW)
     job = BrokenJob("acme/canonical/prod/run/1", {}, {}, NOW, 1, series="load")
     outbox.add(Miss("acme", "load", "VIOLATED", job, NOW, series="load", key="k", waited=waited), NOW)

@@ -8,7 +8,9 @@ from msgspec.structs import replace
 from finality.core.contracts.format_durations import rounded_duration
 from finality.core.error_line import error_line
 from finality.features.alerts.alert_state import BrokenJob, described
-from finality.features.alerts.notification import AlertNotification, brief_of, news_of, text_of
+from finality.features.alerts.brief import brief_of
+from finality.features.alerts.notification import AlertNotification, news_of, text_of
+from finality.features.alerts.title import title_of
 from finality.features.alerts.unmet_requirement_text import unmet_in_words
 from finality.settings import ReceiverOptions
 from support.across_runs.dependent_runs import MINUTE, SECOND, run
@@ -36,7 +38,7 @@ def add_slack(site):
     return server.texts
 
 
-def test_a_metric_is_given_with_its_value_and_its_recovery_is_good_news(watched):
+def test_a_metric_miss_shows_its_value_and_its_recovery_reads_as_ok(watched):
     site = watched(load=ROWS | {"alerts": {"groupBy": "series"}})
     site.end(site.start("load"), metrics={"rows": "0"})
     assert titles(site) == ["load (default) failed: wrote 0 rows; the contract requires more than 0"]
@@ -46,7 +48,7 @@ def test_a_metric_is_given_with_its_value_and_its_recovery_is_good_news(watched)
     assert title.endswith(": load (default) is OK again")
 
 
-def test_a_failed_run_has_its_host_and_no_requirement_that_only_follows(watched):
+def test_a_failed_run_shows_its_host_and_omits_implied_requirements(watched):
     site = watched(load=ROWS | {"owner": "ingest", "splitBy": ["host", "db"]})
     texts = add_slack(site)
     site.run("load", "FAILED", "default", message="OSError: disk full", labels={"host": "pg2", "db": "shop"})
@@ -55,7 +57,7 @@ def test_a_failed_run_has_its_host_and_no_requirement_that_only_follows(watched)
     assert [text.splitlines() for text in texts] == [[*lines, "Open in Finality"]]
 
 
-def test_a_slot_has_no_requirement_that_only_follows(watched):
+def test_a_missed_slot_omits_implied_requirements(watched):
     site = watched(load=ROWS | {"limits": {"runTime": "10m"}, "expect": {"cron": "0 3 * * *", "grace": "90s"}})
     texts = add_slack(site)
     sent(site, 4 * HOUR)
@@ -83,7 +85,7 @@ def test_the_deadline_of_a_run_that_started_late_counts_from_its_slot(watched):
     assert titles(site, 2 * MINUTE) == ["load (default) timed out: had not ended by its 03:14:10 UTC deadline"]
 
 
-def test_people_get_the_zone_of_the_schedule_and_no_tenant_while_programs_keep_both(watched):
+def test_slack_uses_the_schedule_zone_and_no_tenant_but_webhooks_use_utc(watched):
     site = watched(load={"expect": {"cron": "0 3 * * *", "zone": "Europe/Zurich", "grace": "90s"}})
     texts = add_slack(site)
     site.case.alerting.only_tenant = "default"
@@ -156,7 +158,7 @@ def test_the_stored_excerpt_of_real_output_has_the_same_error(path):
     assert described(problem(1, 0, message=output)).error == error_line(output)
 
 
-def test_an_error_budget_in_an_incident_has_its_figures(watched):
+def test_an_error_budget_in_an_incident_shows_its_counts_and_remainder(watched):
     site = watched(load={"objective": {"met": "95%"}})
     texts = add_slack(site)
     site.run("load", "FAILED")
@@ -211,7 +213,7 @@ def test_an_alert_that_is_only_held_against_flapping_sends_no_reminder():
         ("phase", "SUCCEEDED", "CONFLICT", "its reports contradict each other"),
     ],
 )
-def test_each_requirement_has_words(item, expected, actual, words):
+def test_each_unmet_requirement_has_a_description(item, expected, actual, words):
     assert unmet_in_words({item: expected}, {item: actual}) == [words]
 
 
@@ -238,15 +240,15 @@ def test_the_message_about_an_open_job_says_what_is_wrong_once(cause, fields, ti
     phase = "FAILED" if cause == "DRIFT" else "RUNNING"
     job = BrokenJob("acme/a/b/c/1", {"phase": "SUCCEEDED"}, {"phase": phase}, 0, 1, series="load", **fields)
     news = AlertNotification("id", 1, True, "acme", "load", cause, 1, (job,), 0, 0, "")
-    assert (news.title, brief_of(news)) == (title, [])
+    assert (title_of(news), brief_of(news)) == (title, [])
 
 
 def test_no_full_stop_comes_before_a_semicolon():
     job = BrokenJob("acme/a/b/c/1", {}, {}, 0, 1, series="load", message="The disk is full.", what="failed")
     news = AlertNotification("id", 1, True, "acme", "load", "VIOLATED", 1, (job,), 0, 0, "", top_cause="top cause: a")
-    assert news.title == "load (acme) failed: The disk is full; top cause: a"
-    assert "full; this happened at " in news._replace(is_late=True).title
-    assert news._replace(top_cause="").title.endswith("full.")
+    assert title_of(news) == "load (acme) failed: The disk is full; top cause: a"
+    assert "full; this happened at " in title_of(news._replace(is_late=True))
+    assert title_of(news._replace(top_cause="")).endswith("full.")
     assert ".;" not in text_of(replace(job, text="Set a deadline."))
 
 
@@ -267,8 +269,8 @@ def test_a_missed_slot_and_its_late_run_are_one_miss(watched):
 
     assert alert.count == 1
     assert shown == ["Update: load (default) failed: OSError: disk full"]
-    assert news_of(alert, alert.turn, True, "").title == "load (default) failed: OSError: disk full"
+    assert title_of(news_of(alert, alert.turn, True, "")) == "load (default) failed: OSError: disk full"
 
     site.run("load", "FAILED", "default", slot=str(slot))
     titles(site, MINUTE)
-    assert "(2 misses)" in news_of(alert, alert.turn, True, "").title
+    assert "(2 misses)" in title_of(news_of(alert, alert.turn, True, ""))

@@ -110,7 +110,7 @@ def test_a_newer_format_is_refused(archive: Archive) -> None:
         (("--archive", ".", "--against", "dr"), "cannot be combined"),
     ],
 )
-def test_wrong_usage_gets_one_line(archive: Archive, words: tuple[str, ...], text: str) -> None:
+def test_wrong_usage_gives_a_one_line_error(archive: Archive, words: tuple[str, ...], text: str) -> None:
     done = finality("verify", *words, folder=archive.folder)
     assert done.code == 2, done
     assert text in done.err, done

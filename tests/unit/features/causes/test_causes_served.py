@@ -8,7 +8,7 @@ from contextlib import closing
 import pytest
 
 from finality.api.backend.server_backend import ServedBackend
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.http.serve import Server
 from finality.core.errors import DependencyError
 from finality.core.event import encode_event
@@ -34,7 +34,7 @@ def case(tmp_path_factory):
             tmp_path_factory.mktemp("api"), [*EVENTS, *secret, *run_events(key_of("clock", "other"), (10**5,))]
         )
     ) as made:
-        made.visitors |= {name: Visitor(name, "reader", frozenset((name,))) for name in ("acme", "other")}
+        made.principals |= {name: Principal(name, "reader", frozenset((name,))) for name in ("acme", "other")}
         yield made
 
 
@@ -107,7 +107,7 @@ def test_files_and_the_api_give_the_same_documents(case, folder):
     assert faults_of("causes", reports[0]) + faults_of("jobs-explain", graphs[0]) == []
 
 
-def test_the_commands_print_for_people(folder):
+def test_the_commands_print_human_readable_output(folder):
     said = finality("causes", "events.ndjson", folder=folder).out
     assert [
         text for text in ("The top cause is node=n3", "not proof of cause", "job failure") if text not in said
@@ -128,7 +128,7 @@ def test_the_commands_print_for_people(folder):
         (("jobs", "explain", key_of("absent"), "events.ndjson"), "is not in these files"),
     ],
 )
-def test_bad_input_gets_one_line(folder, words, text):
+def test_bad_input_gives_a_one_line_error(folder, words, text):
     ended = finality(*words, folder=folder)
     assert ended.code == 2
     assert ended.err.count("\n") == 1

@@ -51,10 +51,10 @@ def test_the_label_of_a_bad_series_is_a_cause_only_if_the_series_are_hidden():
 
 
 @pytest.mark.parametrize("is_sampled", [False, True])
-def test_the_figures_are_exact_counts(is_sampled, monkeypatch):
+def test_reported_counts_are_exact_with_or_without_sampling(is_sampled, monkeypatch):
     if is_sampled:
-        monkeypatch.setattr(sample, "_MOST_MISSES", 150)
-        monkeypatch.setattr(sample, "_MOST_MET", 300)
+        monkeypatch.setattr(sample, "_MAX_MISSES", 150)
+        monkeypatch.setattr(sample, "_MAX_MET", 300)
     runs = list(planted_runs("node", 0, 2_000))
     inside = [said for said in runs if said.labels["node"] == "n3"]
     hits, misses = ([said.job for said in some if said.outcome == "VIOLATED"] for some in (inside, runs))
@@ -156,7 +156,7 @@ def test_both_limits_are_reported(monkeypatch):
     cut, whole = (report_of(planted_runs("node", 0), most) for most in (500, 600))
     assert (cut.jobs, cut.truncated, whole.truncated) == (500, True, False)
     assert sum(pattern.missed for pattern in cut.patterns) == cut.missed
-    monkeypatch.setattr(run_table, "_MOST_BYTES", 1)
+    monkeypatch.setattr(run_table, "_MAX_BYTES", 1)
     monkeypatch.setattr(run_table, "_AT_ONCE", 100)
     assert report_of(planted_runs("node", 0)).truncated
 
@@ -179,7 +179,7 @@ def test_a_label_is_not_confused_with_text_that_looks_like_it():
         ("FAILED, ExitCode 1:0", "FAILED, ExitCode 1:0"),
     ],
 )
-def test_a_pattern_hides_what_varies(message, pattern):
+def test_a_message_pattern_masks_variable_parts(message, pattern):
     assert message_pattern(message) == pattern
 
 

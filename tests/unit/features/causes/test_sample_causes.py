@@ -73,13 +73,13 @@ def check(report, runs, causes=2):
 
 
 @pytest.mark.slow
-def test_the_borg_sample(tmp_path):
+def test_the_borg_sample_causes_match_the_docs_and_the_raw_rows(tmp_path):
     files = (packaged("borg-jobs.csv.gz"), "--contracts", packaged("contracts/borg.yaml"))
     check(finality("causes", *files, "--json", folder=tmp_path, seconds=300).document, list(borg_runs()), causes=3)
 
 
 @pytest.mark.slow
 @pytest.mark.outside_data
-def test_the_slurm_sample(tmp_path, outside_data):
+def test_the_slurm_sample_causes_match_the_docs_and_the_raw_rows(tmp_path, outside_data):
     path = outside_data / "slurm-xdmod" / "sacct-pozidriv.log.gz"
     check(finality("causes", path, "--zone", "UTC", "--json", folder=tmp_path).document, list(slurm_runs(path)))

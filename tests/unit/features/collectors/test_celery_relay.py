@@ -45,7 +45,7 @@ def test_one_invalid_event_loses_no_other() -> None:
     assert [event["uuid"] for event in intake.events] == names
 
 
-def test_a_missing_address_gets_one_line(monkeypatch, capsys) -> None:
+def test_a_missing_url_gives_a_one_line_error(monkeypatch, capsys) -> None:
     monkeypatch.delenv("FINALITY_URL", raising=False)
     with pytest.raises(SystemExit, match="2"):
         main(["--app", "shop"])

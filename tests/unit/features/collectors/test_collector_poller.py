@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from finality.core.errors import DependencyError
-from finality.features.collectors.systems.base import RawRecord, Run, Window
+from finality.features.collectors.systems.base import ListedRun, RawRecord, Window
 from finality.options import CollectorOptions
 from support.systems.polling import NOW, Polling
 
@@ -23,10 +23,10 @@ class Ledger:
         self.ended: dict[str, float] = {}
         self.fails_after = 10**6
 
-    def runs(self, window: Window) -> Iterator[Run]:
+    def runs(self, window: Window) -> Iterator[ListedRun]:
         for name, at in self.ended.items():
             if window.start <= at <= window.end:
-                yield Run(name, "ended", lambda name=name: self._details(name))
+                yield ListedRun(name, "ended", lambda name=name: self._details(name))
 
     def _details(self, name: str) -> list[RawRecord]:
         self.fails_after -= 1

@@ -20,7 +20,7 @@ from finality.options import CollectorOptions
 from finality.settings import Context, load_context
 from finality.site.collector_positions import Position, position_in
 from finality.sources.registry import build
-from support.api.kept_notes import KeptNotes
+from support.api.kept_notes import InMemoryNotes
 from support.systems.polling import NOW, MemoryOutlet
 from support.waiting import until
 from support.web.raw_servers import response
@@ -32,7 +32,7 @@ def test_only_the_active_site_polls_and_it_alerts_when_it_is_behind(server, monk
     monkeypatch.setattr(service, "_STEP_S", 0)
     server.reply = lambda request: response(200, b'{"jobs": []}')
     state = SimpleNamespace(epoch=None, now=NOW * 10**9, alerts=[])
-    notes = KeptNotes()
+    notes = InMemoryNotes()
     outlet = MemoryOutlet()
     alerts = SimpleNamespace(show=lambda opened, sure: setattr(state, "alerts", opened), close=lambda: None)
     connections = Connections("dr", notes, lambda: state.epoch, lambda name: outlet, {"ci": alerts})
@@ -44,14 +44,14 @@ def test_only_the_active_site_polls_and_it_alerts_when_it_is_behind(server, monk
         return position and (position.epoch, position.until // 1000)
 
     loop.step()
-    assert (server.received, saved(), loop.figures()) == ([], None, [])
+    assert (server.received, saved(), loop.metrics()) == ([], None, [])
     state.epoch, state.now = 2, state.now + 10**9
     loop.step()
     state.now += 10**9
     until(lambda: saved() == (2, NOW + 2), "a position", loop.step)
 
     server.reply = lambda request: response(401)
-    until(lambda: loop.figures()[-1].value, "a failed poll", loop.step)
+    until(lambda: loop.metrics()[-1].value, "a failed poll", loop.step)
     assert state.alerts == []
     state.now += 601 * 10**9
     loop.step()
@@ -59,7 +59,7 @@ def test_only_the_active_site_polls_and_it_alerts_when_it_is_behind(server, monk
     assert alert.key == "dr/0/COLLECTOR_BEHIND/collector:ci"
     assert alert.cause == "ERROR"
     assert "status 401; check the token" in alert.text
-    assert [figure.value for figure in loop.figures()[:2]] == [601, 1]
+    assert [figure.value for figure in loop.metrics()[:2]] == [601, 1]
 
     state.epoch = None
     until(lambda: outlet.is_closed, "the worker's end", loop.step)
@@ -146,7 +146,7 @@ def test_a_history_that_is_too_long_for_kafka_keeps_its_ending_and_has_no_metric
 def test_a_later_position_is_saved_although_the_clock_has_not_moved(monkeypatch) -> None:
     monkeypatch.setattr(service, "_STEP_S", 0)
     poller = SimpleNamespace(position=None)
-    notes = KeptNotes()
+    notes = InMemoryNotes()
     monkeypatch.setattr(service, "Worker", lambda *given: SimpleNamespace(poller=poller))
     connections = Connections("primary", notes, lambda: 1, lambda name: None, {})
     loop = Collectors({"ci": CollectorOptions("jenkins")}, connections, SimpleNamespace(wall_ns=lambda: NOW * 10**9))

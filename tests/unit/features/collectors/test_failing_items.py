@@ -16,7 +16,7 @@ from finality.features.collectors.watched_items import WatchedItems
 from finality.options import CollectorOptions
 from finality.settings import Context
 from finality.site.collector_positions import save_position
-from support.api.kept_notes import KeptNotes
+from support.api.kept_notes import InMemoryNotes
 from support.contract_documents import contract
 from support.systems.polling import NOW, MemoryOutlet
 
@@ -29,7 +29,7 @@ class Watching:
     def __init__(self, kind: str, *watch: str) -> None:
         self.now = NOW * 1000
         self.down = set()
-        self._notes = KeptNotes().notes
+        self._notes = InMemoryNotes().notes
         self._options = CollectorOptions(kind, watch=watch)
         self._lag = CollectorLag(Context({}, collectors={"ci": self._options}), self._notes)
         self._position = starting_position(None, self._options, 1, self.now)

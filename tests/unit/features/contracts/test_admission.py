@@ -10,7 +10,7 @@ import pytest
 
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.read_yaml import load_contract
-from finality.features.contracts.admission import MOST, Admission, faults_alone, faults_beside
+from finality.features.contracts.admission import MAX_TENANT_CONTRACTS, Admission, faults_alone, faults_beside
 
 NIGHT = {"cron": "0 5 * * *", "zone": "Europe/Zurich", "grace": "1h"}
 
@@ -34,7 +34,7 @@ def told(contract: Contract, *others: Contract) -> list[tuple[str, bool]]:
     return [(fault.path, fault.warning) for fault in faults]
 
 
-def test_one_that_can_be_kept_is_admitted() -> None:
+def test_a_satisfiable_contract_is_admitted() -> None:
     contract = made("a", {"job": "nightly"}, expect=NIGHT, deadline="4h", limits={"latency": "3h", "runTime": "2h"})
     assert told(contract, made("b", {"job": "weekly"}), made("c", {})) == []
 
@@ -50,15 +50,15 @@ def test_one_that_can_be_kept_is_admitted() -> None:
         ({"deadline": "1h", "limits": {"runTime": "61m"}}, "spec.limits.runTime", True),
     ],
 )
-def test_what_no_job_can_keep_is_named(spec: dict[str, Any], path: str, warning: bool) -> None:
+def test_an_unsatisfiable_requirement_is_reported_with_its_path(spec: dict[str, Any], path: str, warning: bool) -> None:
     assert told(made("a", {"job": "nightly"}, **spec)) == [(path, warning)]
 
 
-def test_a_run_that_is_expected_needs_a_name() -> None:
+def test_a_schedule_needs_a_selector_that_names_the_job() -> None:
     assert ("spec.expect", False) in told(made("a", {"source": "airflow"}, expect=NIGHT))
 
 
-def test_two_that_select_the_same_are_told_who_rules() -> None:
+def test_identical_selectors_get_a_warning_that_shows_which_contract_applies() -> None:
     older = made("b", {"job": "nightly"})
     (fault,) = faults_beside(made("a", {"job": "nightly"}), [older, made("a", {"job": "nightly"}, "umbra")])
     assert fault.warning
@@ -66,15 +66,15 @@ def test_two_that_select_the_same_are_told_who_rules() -> None:
     assert faults_beside(made("b", {"job": "nightly"}), [older]) == [], "its own next version"
 
 
-def test_a_run_that_another_contract_rules_cannot_be_expected() -> None:
+def test_a_schedule_shadowed_by_a_more_specific_contract_is_rejected() -> None:
     other = made("strict", {"job": "nightly", "source": "canonical", "kind": "run"})
     (fault,) = faults_beside(made("a", {"job": "nightly"}, expect=NIGHT), [other])
     assert not fault.warning
     assert "'strict'" in fault.reason
 
 
-def test_a_tenant_has_so_many_contracts() -> None:
-    others = [made(f"c{number}", {"job": f"j{number}"}) for number in range(MOST)]
+def test_the_number_of_contracts_per_tenant_is_limited() -> None:
+    others = [made(f"c{number}", {"job": f"j{number}"}) for number in range(MAX_TENANT_CONTRACTS)]
     assert told(made("c0", {"job": "j0"}), *others) == [], "a new version is no further one"
     assert told(made("more", {"job": "x"}), *others) == [("metadata.name", False)]
     assert told(made("more", {"job": "x"}, "umbra"), *others) == []

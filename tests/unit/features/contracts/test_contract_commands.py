@@ -165,7 +165,7 @@ def test_the_contracts_before_a_rejected_one_are_stored(control: Control) -> Non
 def test_contracts_that_are_not_compiled_count_towards_the_limit(
     control: Control, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(admission, "MOST", 3)
+    monkeypatch.setattr(admission, "MAX_TENANT_CONTRACTS", 3)
     contracts.apply_all(SITE, [nightly(name) for name in "abc"])
     contracts.apply_contract(SITE, nightly("a", deadline="5h"))
     with pytest.raises(UsageError, match="would be number 4 of tenant default"):

@@ -159,7 +159,7 @@ def test_every_field_has_a_sentence(path, has_starts):
 
 
 @pytest.mark.parametrize("path", EXAMPLES)
-def test_the_written_form_is_what_was_written(path):
+def test_the_written_form_of_a_contract_round_trips(path):
     spec, value, _ = EXAMPLES[path]
     contract = compiled(with_value(spec, path, value))
     written = written_form(contract)["spec"]

@@ -111,7 +111,7 @@ def test_a_more_specific_applied_contract_keeps_its_runs(stored):
     assert changes(found) == {"day-0": ("SATISFIED", "EXPIRED")}
 
 
-def test_what_cannot_be_evaluated_keeps_its_outcome_and_is_named(stored):
+def test_unevaluable_terms_keep_the_outcome_and_are_listed_in_the_notes(stored):
     spec = {"stages": ["Loaded"], "livenessProbe": {"httpGet": {"url": "http://model/healthz"}}}
     old = contract("night", spec)
     events = [*nights(0), *nights(1, conditions={"Loaded": True}), {"job": key("old"), "phase": "SUCCEEDED"}]
@@ -150,7 +150,7 @@ def command(*words):
     return CliRunner().invoke(app, list(map(str, words)), catch_exceptions=False)
 
 
-def test_the_commands_ask_a_running_api(tmp_path):
+def test_the_commands_query_a_running_api(tmp_path):
     file = tmp_path / "c.yaml"
     file.write_text(yaml.safe_dump(document("import", {"limits": {"runTime": "10m"}, "objective": {"met": "90%"}})))
     with served_week(tmp_path) as address:

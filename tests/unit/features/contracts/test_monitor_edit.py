@@ -13,7 +13,7 @@ from finality.features.contracts.managed_elsewhere import management_warning, re
 from finality.features.contracts.monitor_edit import edited
 from finality.features.contracts.series_draft import draft_series, offered_split
 from finality.features.contracts.written_form import written_form
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 
 DAILY = {"cron": "0 3 * * *"}
 ROME = {"zone": "Europe/Rome", "holidays": ["12-24"]}
@@ -27,7 +27,7 @@ def contract(spec):
 def runs_on(*hosts):
     starts = [str((1_767_236_400 + day * 86_400) * 10**9) for day in range(6)]
     return [
-        Run(job=f"default/script/default/run/{host}{start}", series="dump", start=start, labels={"host": host})
+        StoredRun(job=f"default/script/default/run/{host}{start}", series="dump", start=start, labels={"host": host})
         for start in starts
         for host in hosts
     ]

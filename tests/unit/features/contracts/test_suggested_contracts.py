@@ -22,7 +22,7 @@ from finality.features.contracts.series_draft import draft_series
 from finality.features.contracts.stored_runs import Effort
 from finality.features.contracts.suggest import suggest_from_events
 from finality.features.schedules.validation_and_slots import slots
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from support.across_runs.planted_series import DAY, START, GeneratedSeries, generate_series
 from support.command import faults_of
 
@@ -128,7 +128,7 @@ def test_a_bound_follows_the_direction_of_its_metric_and_settings_get_none():
         {"rows": 990 + n, "errors": 0, "val_loss": 0.2 + n / 1000, "cpus": n + 9, "k": 4, "a b": n + 1}
         for n in range(20)
     ]
-    runs = [Run("outcome", metrics={name: str(value) for name, value in row.items()}) for row in rows]
+    runs = [StoredRun("outcome", metrics={name: str(value) for name, value in row.items()}) for row in rows]
     assert metric_bounds(runs) == {"errors": "<= 0", "rows": ">= 890", "val_loss": "<= 0.33"}
 
 

@@ -24,7 +24,7 @@ def begin_and_fail(out: Path) -> None:
         raise full()
 
 
-def test_where_no_report_can_be_written_nothing_is_left(tmp_path: Path) -> None:
+def test_a_full_disk_leaves_no_partial_drill_folder(tmp_path: Path) -> None:
     with pytest.raises(DependencyError, match=r"No space left on device\); free some disk space"):
         begin_and_fail(tmp_path)
     assert list(tmp_path.iterdir()) == []
@@ -38,7 +38,9 @@ def test_the_folder_of_another_drill_is_left_alone(tmp_path: Path) -> None:
     assert folder.is_dir()
 
 
-def test_lines_that_found_no_room_are_written_in_the_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_journal_lines_that_hit_a_full_disk_are_written_at_the_end(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     path = tmp_path / "journal.ndjson"
     journal = Journal(path, lambda line: None)
     journal.note("begin")

@@ -33,13 +33,13 @@ def written(path: Path, text: str) -> Context:
     return load_context(str(path))
 
 
-def test_a_configuration_survives_being_written(tmp_path: Path) -> None:
+def test_a_written_configuration_round_trips(tmp_path: Path) -> None:
     first = written(tmp_path / "a.toml", TEXT)
     again = written(tmp_path / "b.toml", config_text(first))
     assert msgspec.structs.replace(again, path=first.path) == first
 
 
-def test_a_drill_has_its_own_voters_and_names_files_from_anywhere(tmp_path: Path) -> None:
+def test_a_drill_has_its_own_voters_and_uses_absolute_paths(tmp_path: Path) -> None:
     real = written(tmp_path / "a.toml", TEXT)
     with clusters(tmp_path / "runs", "acme-drill-1", read_scenario("planned").scenario, real, "us") as ground:
         place = ground.place
@@ -56,7 +56,7 @@ def test_a_drill_has_its_own_voters_and_names_files_from_anywhere(tmp_path: Path
 
 
 @pytest.mark.parametrize("name", ["network-cut", "redis-emptied"])
-def test_what_would_harm_others_needs_servers_of_its_own(tmp_path: Path, name: str) -> None:
+def test_a_destructive_scenario_needs_its_own_servers(tmp_path: Path, name: str) -> None:
     real = written(tmp_path / "a.toml", TEXT)
     with (
         pytest.raises(UsageError, match="add --stack"),

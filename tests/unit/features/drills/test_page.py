@@ -60,13 +60,13 @@ each_page = pytest.mark.parametrize("name", REPORTS)
 
 
 @each_page
-def test_the_reports_of_these_tests_keep_to_the_schema(name: str) -> None:
+def test_the_report_fixtures_match_the_schema(name: str) -> None:
     schema = json.loads((ROOT / "schemas" / "drill-report.json").read_text())
     jsonschema_rs.validator_for(schema).validate(REPORTS[name])
 
 
 @each_page
-def test_a_page_is_well_built(name: str) -> None:
+def test_a_page_has_valid_headings_tables_and_references(name: str) -> None:
     page = PAGES[name]
     assert page.all("html") == [{"lang": "en"}]
     assert page.text("title").startswith("Failover drill: ")
@@ -99,7 +99,7 @@ def test_a_page_loads_and_runs_nothing(name: str) -> None:
     assert policy.split("; ")[:2] == ["default-src 'none'", f"style-src 'sha256-{known}'"]
 
 
-def test_text_of_users_stays_text() -> None:
+def test_user_text_is_escaped() -> None:
     """Wherever it stands: title, heading, table, drawing, attribute; and it turns no text around it."""
     page = PAGES["hostile"]
     shown = " ".join(plain(HOSTILE).split())
@@ -112,11 +112,11 @@ def test_text_of_users_stays_text() -> None:
     text.encode()
 
 
-def test_a_lone_half_of_a_character_does_not_stop_the_page() -> None:
+def test_a_lone_surrogate_does_not_break_the_page() -> None:
     page_of(report(trouble="\ud800", verdict="broken")).encode()
 
 
-def test_what_is_unknown_is_said_as_unknown() -> None:
+def test_missing_measurements_are_shown_as_unknown() -> None:
     unknown = dict.fromkeys(("fault_ms", "certified_ms", "led_ms", "missed", "missed_ms", "unread"))
     figures = dict.fromkeys(("lost", "doubled", "wrong", "equal"))
     said = Read(page_of(report(takeovers=[takeover(**unknown)], **figures))).text()
@@ -161,7 +161,7 @@ def test_the_verdict_comes_first_and_in_one_sentence(other: dict[str, object], s
     assert re.match(re.escape(title) + r"(✓ Goals met|✗ Goals missed|! Drill aborted)" + re.escape(sentence), said)
 
 
-def test_a_real_drill_claims_nothing_that_nobody_knows() -> None:
+def test_a_real_drill_page_claims_only_what_was_verified() -> None:
     whole, part = (PAGES[name].text() for name in ("real", "real, since a saved state"))
     for said in (whole, part):
         assert "The drill used real jobs, so their expected outcomes are not known." in said
@@ -178,7 +178,7 @@ def test_a_broken_drill_proves_no_goal() -> None:
     assert said.count("not proven") == 8
 
 
-def test_failures_are_said_as_plainly_as_successes() -> None:
+def test_each_check_has_an_explicit_success_and_failure_sentence() -> None:
     bad = Read(page_of(report(lost=1, doubled=2, wrong=1, equal=False, untouched=False, clean=False))).text()
     good = PAGES["met"].text()
     for well, ill in [

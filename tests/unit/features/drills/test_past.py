@@ -20,7 +20,7 @@ def report(
     (path / "report.json").write_text(json.dumps(document))
 
 
-def test_what_got_much_worse_than_before_is_marked(tmp_path: Path) -> None:
+def test_a_large_regression_from_earlier_drills_is_flagged(tmp_path: Path) -> None:
     for number, certified in enumerate([900, 100, 110, 90, 150, 166]):
         report(tmp_path, number, certified)
     report(tmp_path, 10, 5_000, name="other")
@@ -40,7 +40,7 @@ def test_real_drills_are_compared_with_real_ones_only(tmp_path: Path) -> None:
     ]
 
 
-def test_a_report_that_cannot_be_read_is_in_the_list(tmp_path: Path) -> None:
+def test_an_unreadable_report_is_listed_as_unreadable(tmp_path: Path) -> None:
     (tmp_path / "x").mkdir()
     (tmp_path / "x" / "report.json").write_text("{")
     assert past_drills(tmp_path)[0]["verdict"] == "unreadable"

@@ -25,7 +25,7 @@ def own(folder: Path, *steps: str) -> ScenarioFile:
     return read_scenario(str(path))
 
 
-def test_of_the_shipped_scenarios_those_are_harmless_that_only_switch() -> None:
+def test_only_switchover_scenarios_count_as_harmless() -> None:
     def is_harmless(name: str) -> bool:
         try:
             require_harmless(read_scenario(name))
@@ -45,13 +45,13 @@ def test_of_the_shipped_scenarios_those_are_harmless_that_only_switch() -> None:
         ("do: takeover, kill_tool_at: led", "own: steps[1] kills the command halfway"),
     ],
 )
-def test_a_step_that_does_harm_is_named(tmp_path: Path, step: str, line: str) -> None:
+def test_a_destructive_step_is_rejected_and_identified(tmp_path: Path, step: str, line: str) -> None:
     with pytest.raises(UsageError) as refused:
         require_harmless(own(tmp_path, "do: takeover", step))
     assert str(refused.value).startswith(line)
 
 
-def test_each_step_says_who_leads_after_it(tmp_path: Path) -> None:
+def test_the_plan_has_the_active_site_after_each_step(tmp_path: Path) -> None:
     told = own(tmp_path, "do: takeover, wait: 2s, times: 2, every: 3s", "do: takeover, what: second", "do: failback")
     assert moves_of(told, "eu", "us") == [
         Move(2.0, False, "us"),
@@ -72,7 +72,7 @@ def test_each_step_says_who_leads_after_it(tmp_path: Path) -> None:
         (["primary-killed", "--for-real", "--confirm", "eu"], "primary-killed: steps[0] is 'kill'"),
     ],
 )
-def test_what_cannot_be_meant_is_refused_in_one_line(tmp_path: Path, words: list[str], line: str) -> None:
+def test_invalid_arguments_give_a_one_line_error(tmp_path: Path, words: list[str], line: str) -> None:
     """These servers do not exist: nobody was asked."""
     (tmp_path / "sites.toml").write_text(SITES)
     done = finality("--config", "sites.toml", "drills", "run", *words, folder=tmp_path)

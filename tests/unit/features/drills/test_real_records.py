@@ -27,14 +27,16 @@ from finality.settings import Context, SourceOptions
         ("hooks", b'{"object_kind": "push"}', False),  # pinned to GitLab
     ],
 )
-def test_a_record_counts_if_ingest_makes_something_of_it(topic: str, value: bytes, speaks: bool) -> None:
+def test_a_source_record_counts_only_if_ingest_produces_output_for_it(topic: str, value: bytes, speaks: bool) -> None:
     context = Context(sites={}, sources={"gitlab": SourceOptions(topics=("hooks",))})
     names = Names.of("acme")
     record = Record(0, 0, None, value, (), 0)
     assert speaks_of(context, names)(names.raw(topic), record) is speaks
 
 
-def test_no_site_is_switched_for_a_report_that_does_not_fit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_drill_does_not_start_without_disk_space_for_its_report(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     out = tmp_path / "not" / "there" / "yet"
     conducted: list[int] = []
 

@@ -11,7 +11,7 @@ from finality.features.drills.scenario import read_scenario, shipped
 
 
 @pytest.mark.parametrize("name", shipped())
-def test_every_shipped_scenario_is_right(name: str) -> None:
+def test_every_shipped_scenario_loads_and_switches_sites(name: str) -> None:
     found = read_scenario(name)
     assert found.name == name
     assert any(step.do in ("takeover", "failback") for step in found.scenario.steps)
@@ -30,7 +30,7 @@ def test_every_shipped_scenario_is_right(name: str) -> None:
         ("- {do: cut, what: first}\n- {do: takeover}", ":4: steps[0]: needs no 'what'"),
     ],
 )
-def test_a_wrong_step_is_named_with_its_line(tmp_path: Path, steps: str, line: str) -> None:
+def test_an_invalid_step_is_reported_with_its_line(tmp_path: Path, steps: str, line: str) -> None:
     path = tmp_path / "own.yaml"
     path.write_text(f"title: try\npartitions: 2\nsteps:\n{steps}\n")
     with pytest.raises(UsageError) as refused:
@@ -38,7 +38,7 @@ def test_a_wrong_step_is_named_with_its_line(tmp_path: Path, steps: str, line: s
     assert str(refused.value).startswith(str(path) + line)
 
 
-def test_a_name_that_nobody_knows_gets_the_nearest_one() -> None:
+def test_an_unknown_scenario_name_suggests_the_nearest_one() -> None:
     with pytest.raises(UsageError, match="did you mean 'planned'"):
         read_scenario("planed")
     with pytest.raises(UsageError, match="run 'finality drills list' to list them"):

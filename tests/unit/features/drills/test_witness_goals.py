@@ -29,7 +29,7 @@ NOTIFIED = {"do": "notified", "job": "bad", "received": 8_000}
         ([{"do": "begin"}], []),
     ],
 )
-def test_both_computations_give_the_right_results(journal, results):
+def test_the_drill_and_the_verifier_compute_the_expected_goal_results(journal, results):
     found = {name: value for name, _, value in witness_goals(read_scenario("quick").scenario, journal)}
     witnessed = Witnessed()
     for line in journal:

@@ -99,6 +99,14 @@ def test_a_push_has_the_limits_of_a_slot_only_in_a_series_without_scheduled_runs
         assert ("new" in risks(site, 41)) == is_at_risk
 
 
+def test_a_run_that_starts_after_the_finish_time_is_not_at_risk_of_missing_it(tmp_path):
+    spec = {"expect": {"cron": "0 4 * * *", "finishBy": "04:30"}}
+    with closing(MorningPipelineSite(tmp_path, TODAY, new=spec)) as site:
+        site.send_all(run("new", 0, TODAY - 60 * MINUTE, TODAY - 50 * MINUTE))
+        site.send_all(run("new", 1, TODAY, None))
+        assert risks(site, 5) == {}
+
+
 def test_only_contracts_that_ask_for_it_alert_and_the_alert_resolves(site):
     site.send_all(run("import", "today", TODAY, None))
     site.queue("report")

@@ -72,12 +72,12 @@ def test_each_contract_waits_for_the_last_partition_and_each_record_is_read_once
     assert (topic.read, waiting.is_reading) == (5, False)
 
 
-def test_nothing_else_waits(topic):
+def test_cron_jobs_and_reported_or_invalid_resources_do_not_wait(topic):
     results = [applied(5, "CronJob"), applied(3, reported="new"), Result({"kind": "StatefulJob"}, "Invalid")]
     assert after_a_pass(4).in_force(SITE, results) == results
 
 
-def test_a_new_leader_asks_the_certified_log_about_the_contract_of_its_predecessor(topic):
+def test_a_new_leader_checks_the_certified_log_for_its_predecessors_contract(topic):
     waiting = after_a_pass(5)
     results = [applied(5)]
     topic.certified = {0: {}}

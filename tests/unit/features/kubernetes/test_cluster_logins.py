@@ -51,7 +51,7 @@ def test_a_plugins_token_is_kept_until_the_server_rejects_it(tmp_path):
     ("user", "context", "message"),
     [({}, "other", "has no context 'other'"), ({"client-certificate": "gone.crt"}, "", r"gone\.crt: No such file")],
 )
-def test_an_unusable_kubeconfig_gets_one_line(tmp_path, user, context, message):
+def test_an_unusable_kubeconfig_is_a_usage_error(tmp_path, user, context, message):
     with pytest.raises(UsageError, match=message):
         login_of(kubeconfig(tmp_path, {"server": "https://127.0.0.1:1"}, user), context)
     (tmp_path / "config").write_text("[not: a: kubeconfig")

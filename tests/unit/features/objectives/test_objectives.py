@@ -10,7 +10,7 @@ from html.parser import HTMLParser
 import pytest
 from jsonschema_rs import validate
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.core.contracts.contract import compile_contract
 from finality.core.hashing import entry_hash
 from finality.features.alerts.rules.budgets import Budgets
@@ -84,7 +84,7 @@ def test_the_budget_counts_current_outcomes_in_the_window(index):
     assert status.remaining == 0.5
 
 
-def test_without_runs_nothing_is_attained(index):
+def test_without_runs_attainment_is_unknown_and_no_burn_alert_fires(index):
     status = status_of(index([]), objective(), NOW)
     assert status.attained is None
     assert status.remaining is None
@@ -132,7 +132,7 @@ def test_the_alert_opens_once_and_resolves_when_runs_recover(index):
     figures = "3 of 13 runs missed in the last 1h; 96% of the budget is left"
     assert opened["data"]["summary"] == f"nightly (acme) is using its error budget too fast: {figures}"
     assert "3 of 13 runs missed in the last 1h; 96% of the budget is left" in json.dumps(opened)
-    assert {row.name: row.value for row in budgets.figures()}["finality_error_budget_remaining_ratio"] == 0.9583
+    assert {row.name: row.value for row in budgets.metrics()}["finality_error_budget_remaining_ratio"] == 0.9583
     budgets = Budgets(jobs, case.alerting, case, problem_of, lambda: now[0])  # after a restart
     assert look() == []
     index([(-0.2, "SATISFIED")] * 3)
@@ -165,7 +165,7 @@ def files_of(jobs, contracts):
     return report_and_files(jobs, (T0, NOW), [(T0, contract) for contract in contracts])[1]
 
 
-def test_every_figure_of_a_report_leads_to_its_runs(index):
+def test_every_count_in_a_report_links_to_its_runs(index):
     index([(100, "SATISFIED")] * 7 + [(30, "VIOLATED"), (30, "EXPIRED"), (5, "CANCELLED"), (800, "VIOLATED")])
     jobs = index([(1, "SATISFIED")], fields={"name": "=1+<script>x</script>", "contract": ["removed", "v1"]})
     files = files_of(jobs, [objective("80%")])
@@ -196,11 +196,11 @@ def test_a_report_says_when_the_index_starts_within_its_period(index):
     assert "The job index starts" not in files_of(index([(800, "SATISFIED")]), [])["html"]
 
 
-def test_the_api_serves_proofs_that_hold_and_only_the_callers_tenants(tmp_path):
+def test_the_api_serves_valid_proofs_and_only_the_callers_tenants(tmp_path):
     document = {**CONTRACT, "spec": {**CONTRACT["spec"], "objective": {"met": "90%", "over": "366d"}}}
     applied = [Applied(compile_contract(json.dumps(document).encode()), 1)]
     case = ApiCase(tmp_path, model_events(), contract=CONTRACT, contracts=lambda: applied)
-    case.visitors["other"] = Visitor("other", "viewer", frozenset({"other"}))
+    case.principals["other"] = Principal("other", "viewer", frozenset({"other"}))
     case.read()
     with case.client() as client:
         jobs = [

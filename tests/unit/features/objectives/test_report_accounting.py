@@ -27,7 +27,7 @@ from finality.features.schedules.unjudged_slots import record_unjudged
 from finality.features.schedules.validation_and_slots import slots
 from finality.features.series.records import EXCUSES, Excuse
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter, Mark
 from support.api.reports import report_and_files
@@ -196,7 +196,7 @@ def test_a_run_is_not_judged_if_an_amendment_blames_a_gap(index):
     ("outcome", "days_earlier", "expected"),
     [("VIOLATED", 0, {"missed": 1}), ("SATISFIED", 0, {"met": 1}), ("VIOLATED", 1, {"missed": 2})],
 )
-def test_a_make_up_run_stands_for_its_slot_if_a_failover_has_lost_that(index, outcome, days_earlier, expected):
+def test_a_make_up_run_counts_for_a_slot_lost_in_a_failover(index, outcome, days_earlier, expected):
     nightly = contract("", **NIGHTLY, compensations=[{"on": "VIOLATED", "action": "again", "budget": 2}])
     index.contracts = [nightly]
     slot = next(slots(nightly.expect, T0 + 48 * HOUR))
@@ -319,7 +319,7 @@ def test_an_index_that_was_filled_backwards_gives_the_same_report(index, tmp_pat
 
 
 @pytest.mark.sqlite_only
-def test_a_converted_index_admits_that_it_lacks_a_first_outcome(index):
+def test_a_migrated_index_reports_a_missing_first_outcome_as_unknown(index):
     index.add(GOOD, BAD, amendment("bad", 3, "SATISFIED"))
     downgrade_to_schema_4(index.path, "drop table past; drop index jobs_by_period; alter table jobs drop counted")
     assert index.add().row().first_outcomes == {"SATISFIED": 1, "UNKNOWN": 1}
@@ -348,5 +348,5 @@ def test_a_file_that_cannot_be_verified_is_rejected(tmp_path, content, message):
     ],
 )
 def test_an_unmet_requirement_is_readable_and_still_differs_from_its_limit(reason, actual, text):
-    run = Run(reason=reason, delta={"runTime": ""}, expected={"runTime": "<= 50s"}, actual={"runTime": actual})
+    run = StoredRun(reason=reason, delta={"runTime": ""}, expected={"runTime": "<= 50s"}, actual={"runTime": actual})
     assert unmet_text(SimpleNamespace(run=run)) == text

@@ -8,7 +8,7 @@ from support.placement.borg_chart import PICTURE, documented_results, render_svg
 from support.placement.borg_replay import CLASSES, RULES, SCENES, read_tasks, replay
 
 
-def test_the_picture_shows_the_table():
+def test_the_chart_matches_the_documented_results():
     assert list(documented_results()) == [(scene, rule) for scene in SCENES for rule in RULES]
     assert PICTURE.read_text() == render_svg(documented_results())
 

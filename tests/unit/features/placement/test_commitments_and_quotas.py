@@ -30,7 +30,7 @@ def test_a_claim_must_fit_the_ratio_of_its_node_and_the_quota_of_its_zone():
     assert own.claim(2, memory=4 << 30) == "y"
 
 
-def test_a_pod_between_filter_and_bind_holds_its_room():
+def test_a_pod_between_filter_and_bind_reserves_its_capacity():
     own = ModelledCluster({"a": {}, "b": {}}, zones={"z": {"cpu": 5}})
     first = own.rank(3)
     own.engine.hold(first)

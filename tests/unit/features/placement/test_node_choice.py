@@ -57,7 +57,7 @@ def test_a_new_series_prefers_nodes_where_other_series_did_not_miss():
     assert own.claim() == "b"
 
 
-def test_agent_reports_rank_a_calm_node_above_an_unknown_one_above_a_pressed_one():
+def test_nodes_rank_by_pressure_with_unreported_nodes_in_between():
     own = ModelledCluster({"pressed": {}, "unknown": {}, "calm": {}})
     at = int(own.now * 1_000)
     reports = {n: NodeReport(node=n, at=at, pressure=Pressure(cpu=p)) for n, p in (("pressed", 0.8), ("calm", 0.01))}
@@ -94,7 +94,7 @@ def test_an_invalid_annotation_is_an_error(text):
         stability_of({"finality.dev/min-remaining-lifetime-hours": text})
 
 
-def test_the_delay_is_held_against_declared_values_until_a_class_has_delivered():
+def test_the_delay_limit_uses_declared_values_until_a_class_has_measurements():
     nodes = {"f": FAST | {"finality.dev/delay-ms": "30"}, "s": SLOW | {"finality.dev/delay-ms": "80"}, "u": {}}
     own = ModelledCluster(nodes, policy(scope=["namespace:t"], max_end_to_end_delay_ms=42))
     assert own.reasons(namespace="t") == {

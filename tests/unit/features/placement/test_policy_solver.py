@@ -110,7 +110,7 @@ def test_a_timeout_is_reported_as_unknown():
         (["name.matches('^a') && size(labels) > 2", "has(metrics.x) || y > 1", "name + 'x' == 'ax'"], {}, True),
     ],
 )
-def test_contracts_that_no_run_could_satisfy(predicates, spec, is_possible):
+def test_unsatisfiable_contracts_are_detected(predicates, spec, is_possible):
     assert (impossibility_of(contract(*predicates, **spec)) is None) == is_possible
 
 
@@ -127,7 +127,7 @@ def test_the_solver_reads_a_predicate_as_cel_does(text):
         assert (impossibility_of(contract(text, f"x == {x} && y == {y}")) is None) == (verdict == "true")
 
 
-def test_contracts_check_finds_them_only_with_the_extra(tmp_path, monkeypatch):
+def test_contracts_check_finds_unsatisfiable_contracts_only_with_the_solver(tmp_path, monkeypatch):
     (path := tmp_path / "c.yaml").write_text(
         json.dumps(tree("a > 2", "b > 0", "a < 1")) + "\n---\n" + POLICY % "tenant:t"
     )

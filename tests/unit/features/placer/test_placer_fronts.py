@@ -10,7 +10,7 @@ import pytest
 from typer.testing import CliRunner
 
 from finality.api.backend.notes import NoteStore
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.cli import decisions
 from finality.cli.main import command_line
 from finality.core.errors import UsageError
@@ -84,7 +84,7 @@ def test_the_port_is_not_opened_to_other_machines_without_certificates():
 def test_decisions_show_prints_scaling_decisions(tmp_path, monkeypatch):
     notes = Notes()
     decision = Decision(mode="STEADY", before=1, after=2, rules=())
-    notes.say(note_key(DECISION, "primary/etl/1000"), msgspec.to_builtins(decision), 1)
+    notes.put_note(note_key(DECISION, "primary/etl/1000"), msgspec.to_builtins(decision), 1)
     monkeypatch.setattr(decisions, "read_notes", lambda *_: (notes, {}))
     (tmp_path / "f.toml").write_text(SITE)
     done = CliRunner().invoke(command_line(), ["--config", str(tmp_path / "f.toml"), "decisions", "show"])
@@ -97,12 +97,12 @@ def api(tmp_path):
     noted = NoteStore()
 
     def say(kind, ident, says, ends):
-        notes.say(note_key(kind, ident), says, time.time_ns(), ends)
+        notes.put_note(note_key(kind, ident), says, time.time_ns(), ends)
         noted.take(notes, time.time_ns())
 
     with served_placer(say) as placer, closing(ApiCase(tmp_path, (), noted=noted, say=say, placer=placer)) as case:
-        case.visitors |= {
-            who: Visitor(who, role, frozenset(["shop"])) for who, role in (("op", "operator"), ("r", "reader"))
+        case.principals |= {
+            who: Principal(who, role, frozenset(["shop"])) for who, role in (("op", "operator"), ("r", "reader"))
         }
         with case.client() as client:
             yield (

@@ -21,14 +21,14 @@ from finality.site.audit.changes_from_commands import CommandChanges
 from finality.site.audit.control_tail import GivenCommand
 from finality.site.audit.stored_changes import noted_changes, record_change
 from support.across_runs.dependent_runs import contract
-from support.api.kept_notes import KeptNotes
+from support.api.kept_notes import InMemoryNotes
 from support.waiting import until
 from support.web.alert_receivers import SECRET, Fault, Receiver
 
 
 class AnyReceiver(Receiver):
     def take(self, body, headers):
-        self.told.append(headers["webhook-id"])
+        self.notifications.append(headers["webhook-id"])
 
 
 class FastClock:
@@ -79,7 +79,7 @@ def test_the_actor_is_the_caller_else_the_variable_else_the_user(monkeypatch):
     assert "@" in actor()
 
 
-def test_a_large_change_is_cut_and_says_so():
+def test_a_large_change_is_truncated_with_a_count_of_the_rest():
     notes = Notes()
     record_change(notes, "source", "shop", None, {f"field{n}": "x" * 10_000 for n in range(80)})
     (change,) = noted_changes(notes, time.time_ns())
@@ -93,7 +93,7 @@ def test_each_change_arrives_once_through_errors_and_a_restart():
         return change_of(None, {"a": 1}, id=name, at=at, by="ops", kind="contract", tenant=tenant, name=name)
 
     clock = FastClock()
-    kept = KeptNotes()
+    kept = InMemoryNotes()
     now = clock.now // 10**6
     trail = [change("before", now - 5), change("one", now + 9_000), change("foreign", now + 9_000, "other")]
     with closing(AnyReceiver(lambda: 0)) as hook:
@@ -104,8 +104,12 @@ def test_each_change_arrives_once_through_errors_and_a_restart():
             trail.append(change(name, now + 20_000 - count * 1_000))
             kept = kept.read_again(clock.now)
             with closing(ChangeSender(options, kept.notes, clock, lambda: trail, Senders())) as sender:
-                until(lambda: len(hook.told) == count and not sender.figures()[0].value, "the changes", sender.step)  # noqa: B023
-        assert hook.told == ["change-one-1", "change-two-1", "change-from-a-slow-clock-1"]
+                until(
+                    lambda count=count: len(hook.notifications) == count and not sender.metrics()[0].value,
+                    "the changes",
+                    sender.step,
+                )
+        assert hook.notifications == ["change-one-1", "change-two-1", "change-from-a-slow-clock-1"]
         assert hook.bodies[0]["type"] == "finality.change"
         assert hook.bodies[0]["data"]["by"] == "ops"
 

@@ -48,7 +48,7 @@ def test_a_schedule_in_the_wrong_time_zone_is_rolled_back_by_its_slots(site_of):
     assert rollout.percent == 5
     (miss,) = rollout.measurement.new_misses
     assert miss.reason.startswith("The run scheduled for 2024-10-04T06:00Z had not started")
-    assert [row.name for row in site.controller.figures()] == ["finality_rollout_rolled_back"]
+    assert [row.name for row in site.controller.metrics()] == ["finality_rollout_rolled_back"]
 
 
 def test_misses_under_both_versions_do_not_count_against_the_new_one(site_of):
@@ -102,7 +102,7 @@ def test_a_validator_cannot_overrule_an_operator_and_reports_when_it_cannot_act(
     site.load(1)
     site.is_denied = True
     seen = site.wait(MINUTE)
-    assert {row.name: row.value for row in site.controller.figures()}["finality_rollout_stuck"] == 1
+    assert {row.name: row.value for row in site.controller.metrics()}["finality_rollout_stuck"] == 1
     site.is_denied = False
     site.give(commands.advance(PLACE, "by hand"))
     with pytest.raises(UsageError, match="has changed meanwhile"):
@@ -136,10 +136,10 @@ def test_a_version_that_loses_runs_or_excuses_misses_waits_for_a_person(site_of,
     site.load(3, slow=slow)
     assert site.wait(MINUTE).state == "running"
     assert why in site.rollout.measurement.hold
-    monkeypatch.setattr("finality.features.rollouts.measure.MOST_RUNS", 30)
+    monkeypatch.setattr("finality.features.rollouts.measure.MAX_RUNS", 30)
     site.restart()
     site.load(31)
     assert site.wait(2 * HOUR).state == "running", "the hold outlasts the runs that caused it"
-    assert {row.name: row.value for row in site.controller.figures()}["finality_rollout_stuck"] == 1
+    assert {row.name: row.value for row in site.controller.metrics()}["finality_rollout_stuck"] == 1
     site.give(commands.advance(PLACE, "by hand", full=True))
     assert site.rollout.state == "promoted"

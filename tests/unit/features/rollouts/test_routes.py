@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from litestar.testing import TestClient
 
 from finality.api.backend.notes import NoteStore
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.http.app import build_app
 from finality.api.http.change_stream import Changes
 from finality.api.rollouts.signed_bundles import SignedBundles
@@ -30,16 +30,16 @@ from finality.site.audit.control_tail import GivenCommand
 from support.across_runs.dependent_runs import contract
 from support.api.api_case import api_dependencies
 
-VISITORS = {
-    "operator": Visitor("ops", "operator", frozenset({"default"})),
-    "reader": Visitor("worker", "reader", frozenset({"default"})),
-    "foreign": Visitor("other", "operator", frozenset({"other"})),
+PRINCIPALS = {
+    "operator": Principal("ops", "operator", frozenset({"default"})),
+    "reader": Principal("worker", "reader", frozenset({"default"})),
+    "foreign": Principal("other", "operator", frozenset({"other"})),
 }
 
 
 class Access:
-    def visitor(self, headers, cookies):
-        return VISITORS[headers.get("who", "reader")]
+    def principal(self, headers, cookies):
+        return PRINCIPALS[headers.get("who", "reader")]
 
 
 def write_key(file):
@@ -60,7 +60,7 @@ def api(tmp_path_factory):
         ledger.take(GivenCommand(build(ledger.standing()), 1, actor()))
 
     def say(kind, ident, says, ends):
-        notes.say(note_key(kind, ident), says, time.time_ns(), ends)
+        notes.put_note(note_key(kind, ident), says, time.time_ns(), ends)
         noted.take(notes, time.time_ns())
 
     write_key(key_file)

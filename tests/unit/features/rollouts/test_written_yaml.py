@@ -12,7 +12,7 @@ from support.across_runs.dependent_runs import contract
 
 
 @pytest.mark.parametrize("text", ["06:00", "1e3", "0o17", "y", "1_000", "2026-01-01", "a\u00a0b", "é😀", "1.0", "null"])
-def test_text_stays_text(text):
+def test_string_values_round_trip_through_yaml(text):
     expect = {"cron": "0 2 * * *", "finishBy": "06:00"}
     first = contract("load", {"selector": {"job": "load", "labels": {"a": text}}, "expect": expect})
     again, faults = load_contract(write_yaml(json.loads(first.document)), "shown")

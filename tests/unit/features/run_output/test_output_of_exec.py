@@ -11,7 +11,7 @@ import pytest
 from finality.features.scripts import output_delivery
 from finality.features.scripts.api_endpoint import ApiEndpoint, Response
 from finality.features.scripts.output_capture import CapturedText
-from finality.features.scripts.reported_run import WAIT_S, Run
+from finality.features.scripts.reported_run import WAIT_S, ReportedRun
 from finality.features.scripts.single_file import single_file
 from support.api.output_site import OutputSite
 
@@ -41,7 +41,7 @@ def spooled(site):
 
 
 def report(phase, warn=pytest.fail, text="some output"):
-    one = Run("backup", warn)
+    one = ReportedRun("backup", warn)
     one.begin()
     one.output = [CapturedText(text)]
     one.end(phase, "", "", {})

@@ -8,7 +8,7 @@ from threading import Event
 import pytest
 from typer.testing import CliRunner
 
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.cli import jobs
 from finality.features.run_output import writer
 from finality.features.run_output.cleanup import Cleanup
@@ -38,7 +38,7 @@ def logs(site, *words):
 
 
 def metric(site, name, *labels):
-    return next(row[1] for row in map(tuple, site.writer.figures()) if (row[0], row[2]) == (name, labels))
+    return next(row[1] for row in map(tuple, site.writer.metrics()) if (row[0], row[2]) == (name, labels))
 
 
 def test_a_long_body_is_masked_cut_and_kept_out_of_the_log(new_site):
@@ -130,7 +130,7 @@ def test_a_later_run_with_the_same_key_does_not_show_the_earlier_output(site, mo
 def test_only_its_tenant_reads_an_output_and_a_redaction_hides_it(site):
     site.ping("backup/fail", "private\nerror")
     key = site.publish()
-    site.case.visitors |= {name: Visitor(name, "reader", frozenset({name})) for name in ("acme", "beta")}
+    site.case.principals |= {name: Principal(name, "reader", frozenset({name})) for name in ("acme", "beta")}
 
     def answers(who):
         headers = {"x-who": who}

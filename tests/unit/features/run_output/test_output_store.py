@@ -106,7 +106,7 @@ def test_the_writer_applies_the_limit_by_itself(store):
     outputs = writer.OutputWriter(store, RuleSettings(), lambda _: None)
     for run in range(15):
         assert outputs.add(writer.Reported(key(run), 0, time.time_ns(), True, [CapturedText("x" * 99_000)]))
-    until(lambda: ("finality_run_outputs_total", 15, ("stored",)) in map(tuple, outputs.figures()), "the outputs")
+    until(lambda: ("finality_run_outputs_total", 15, ("stored",)) in map(tuple, outputs.metrics()), "the outputs")
     outputs.close()
     assert 900_000 < sum(file.size for file in store.files(ROOT)) <= 1_100_000
 

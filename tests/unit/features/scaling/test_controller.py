@@ -23,8 +23,8 @@ class Naive:
     def __init__(self) -> None:
         self.total = self.last = 0.0
 
-    def step(self, wanted: float, there: float, seconds: float) -> float:
-        error = wanted - there
+    def step(self, wanted: float, observed: float, seconds: float) -> float:
+        error = wanted - observed
         self.total += GAINS.integral * error * seconds
         slope, self.last = (error - self.last) / seconds, error
         return min(max(GAINS.now * error + self.total + GAINS.derivative * slope, 0.0), 30.0)
@@ -32,16 +32,16 @@ class Naive:
 
 def answered(controller: Controller | Naive, delay_s: float) -> tuple[float, float]:
     """Overshoot in percent, and after how long it stays within 5 %."""
-    there = asked = 0.0
+    observed = asked = 0.0
     line = deque([0.0] * round(delay_s / STEP_S))
     sizes = []
     for number in range(round(SECONDS / STEP_S)):
-        line.append(there)
+        line.append(observed)
         seen = line.popleft()
         if number % round(LOOK_S / STEP_S) == 0:
             asked = controller.step(WANTED, seen, LOOK_S)
-        there += (asked - there) * STEP_S
-        sizes.append(there)
+        observed += (asked - observed) * STEP_S
+        sizes.append(observed)
     outside = [at for at, size in enumerate(sizes) if abs(size - WANTED) > 0.05 * WANTED]
     return max(0.0, max(sizes) / WANTED - 1) * 100, outside[-1] * STEP_S
 
@@ -52,7 +52,7 @@ def ours(delay_s: float) -> Controller:
     return controller
 
 
-def test_the_page_says_what_both_do() -> None:
+def test_the_documented_results_match_both_controllers() -> None:
     page = (ROOT / "docs/reference/EVIDENCE.md").read_text("utf-8")
     rows = re.findall(r"^\| ([\d.]+) s \| (\d+) %, (\S+?)(?: s)? \| (\d+) %, (\S+?)(?: s)? \|$", page, re.M)
     assert len(rows) == 3
@@ -63,7 +63,7 @@ def test_the_page_says_what_both_do() -> None:
 
 
 @pytest.mark.parametrize("delay_s", [0.1, 0.4, 0.8, 1.5, 3.0])
-def test_it_comes_to_rest_at_any_delay(delay_s: float) -> None:
+def test_the_controller_settles_at_any_delay(delay_s: float) -> None:
     overshoot, settled = answered(ours(delay_s), delay_s)
     assert overshoot < 10
     assert settled < 12
@@ -75,7 +75,7 @@ def test_gains_fall_with_the_delay() -> None:
     assert lowered(1.6) == pytest.approx(0.19)
 
 
-def test_nothing_piles_up_at_a_bound() -> None:
+def test_the_controller_does_not_wind_up_at_a_bound() -> None:
     """After a long time with far too few, it turns round at once."""
     controller = Controller(1.0, 0.0, 5.0)
     for _ in range(1_000):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from finality.features.scaling.decisions import FLEET, Decision, FleetState, Rule, decisions_in
 from finality.features.scaling.fleet_store import FleetMemory
-from support.api.kept_notes import KeptNotes
+from support.api.kept_notes import InMemoryNotes
 
 
 class Clock:
@@ -23,8 +23,8 @@ def decided(after: int, says: str = "-", before: int = 10) -> Decision:
     return Decision(mode="STEADY", before=before, after=after, rules=(Rule("load", says, "x"),))  # type: ignore[arg-type]
 
 
-def test_the_same_refusal_is_kept_once_and_each_change() -> None:
-    notes = KeptNotes()
+def test_identical_rejections_are_stored_once_and_every_change_is_stored() -> None:
+    notes = InMemoryNotes()
     clock = Clock()
     memory = FleetMemory(notes, clock, "primary")
     for _ in range(1_000):
@@ -38,13 +38,13 @@ def test_the_same_refusal_is_kept_once_and_each_change() -> None:
     assert [row.after for _, _, row in decisions_in(notes.notes, clock.wall_ns())] == [12, 10, 10]
 
 
-def test_how_a_fleet_stands_says_since_when() -> None:
-    notes = KeptNotes()
+def test_fleet_state_records_mode_change_time() -> None:
+    notes = InMemoryNotes()
     clock = Clock()
     memory = FleetMemory(notes, clock, "primary")
     began = clock.s * 1000
     for mode in ["DISTURB_DETECTED", *["STEADY"] * 600]:
-        memory.stands("etl", FleetState(5, mode, clock.s * 1000))
+        memory.save_state("etl", FleetState(5, mode, clock.s * 1000))
         clock.s += 1
     (state,) = notes.notes.all(FLEET, FleetState, clock.wall_ns()).values()
     assert state.mode == "STEADY"

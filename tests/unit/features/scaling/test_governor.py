@@ -39,7 +39,7 @@ class Fleet:
         return self.governor.size
 
 
-def test_a_disturbance_is_answered_within_a_tenth_of_a_second() -> None:
+def test_a_load_spike_scales_the_fleet_up_within_100_ms() -> None:
     fleet = Fleet()
     fleet.sees(20, busy=5)
     assert fleet.sees(0.1, busy=10, waiting=20) > 20
@@ -51,25 +51,25 @@ def test_a_disturbance_is_answered_within_a_tenth_of_a_second() -> None:
     assert [rule.name for rule in decision.rules if rule.says == "yes"] == ["load"]
 
 
-def test_it_shrinks_after_a_good_time_only() -> None:
+def test_a_fleet_shrinks_only_after_a_healthy_period() -> None:
     fleet = Fleet()
     assert fleet.sees(280, busy=2) == 10
     assert fleet.sees(300, busy=2) < 6
 
 
-def test_few_jobs_are_no_success() -> None:
+def test_too_few_outcomes_do_not_allow_a_scale_down() -> None:
     assert Fleet().sees(3_600, busy=2, achieved=FEW) == 10
     assert Fleet().sees(3_600, busy=2, achieved=Achieved()) == 10
 
 
-def test_a_fleet_without_jobs_goes_down_to_its_least() -> None:
+def test_an_idle_fleet_shrinks_to_its_minimum() -> None:
     fleet = Fleet(least=0)
     assert fleet.sees(280, busy=0, achieved=Achieved()) == 10
     assert fleet.sees(600, busy=0, achieved=Achieved()) == 0
     assert fleet.sees(0.2, busy=0, waiting=1) > 0
 
 
-def test_missed_contracts_give_it_more_room() -> None:
+def test_missed_contracts_increase_headroom() -> None:
     fleet = Fleet()
     fleet.sees(120, busy=6)
     fleet.sees(60, busy=6, achieved=BAD)
@@ -79,12 +79,12 @@ def test_missed_contracts_give_it_more_room() -> None:
     assert [rule.name for rule in grown[0].rules if rule.says == "yes"] == ["contracts"]
 
 
-def test_misses_that_do_not_get_worse_give_no_more() -> None:
+def test_a_steady_miss_rate_does_not_grow_the_fleet() -> None:
     """More workers would not have helped."""
     assert Fleet().sees(3_600, busy=6, achieved=BAD) == 10
 
 
-def test_it_keeps_its_size_while_nobody_knows() -> None:
+def test_a_fleet_keeps_its_size_while_its_load_is_unknown() -> None:
     fleet = Fleet()
     fleet.sees(20, busy=9)
     size = fleet.sees(1, busy=9)
@@ -106,7 +106,7 @@ def test_a_load_that_flaps_does_not_flap_the_fleet() -> None:
     assert turns <= 6
 
 
-def test_it_stays_within_its_bounds_and_says_no_more_than_it_does() -> None:
+def test_the_size_stays_within_bounds_and_changes_match_the_rule_verdicts() -> None:
     chance = random.Random(3)
     fleet = Fleet(least=2, most=20, places=3)
     for _ in range(300):

@@ -56,11 +56,11 @@ def client() -> Iterator[Client]:
     assert not server.lives
 
 
-def test_the_package_holds_the_compiled_description() -> None:
+def test_the_packaged_descriptor_matches_the_proto_file() -> None:
     assert (PACKAGE / "data" / f"{NAME}.binpb").read_bytes() == compile_descriptors(f"{NAME}.proto")
 
 
-def test_the_autoscaler_comes_to_the_size(client: Client) -> None:
+def test_the_metrics_make_keda_scale_to_the_fleet_size(client: Client) -> None:
     (spec,) = client.ask("GetMetricSpec", "etl").metricSpecs
     (value,) = client.ask("GetMetrics", "etl").metricValues
     assert spec.metricName == value.metricName == "finality-etl"
@@ -68,7 +68,7 @@ def test_the_autoscaler_comes_to_the_size(client: Client) -> None:
     assert [client.ask("IsActive", fleet).result for fleet in SIZES] == [True, False]
 
 
-def test_a_stream_tells_when_work_comes(client: Client) -> None:
+def test_the_stream_reports_activity_changes(client: Client) -> None:
     stream = client.ask("StreamIsActive", "idle", is_stream=True)
     assert next(stream).result is False
     SIZES["idle"] = 2
@@ -83,14 +83,14 @@ def test_a_stream_tells_when_work_comes(client: Client) -> None:
 @pytest.mark.parametrize(
     ("fleet", "said"), [("elt", "fleet 'elt' does not exist or cannot be scaled"), ("", "has no 'fleet'")]
 )
-def test_an_unknown_fleet_is_named(client: Client, fleet: str, said: str) -> None:
+def test_an_unknown_fleet_returns_not_found_with_the_known_fleets(client: Client, fleet: str, said: str) -> None:
     with pytest.raises(grpc.RpcError, match="known fleets: etl, idle") as caught:
         client.ask("GetMetrics", fleet)
     assert caught.value.code() is grpc.StatusCode.NOT_FOUND
     assert said in caught.value.details()
 
 
-def test_an_address_that_is_taken_is_refused(client: Client) -> None:
+def test_an_address_in_use_is_a_usage_error(client: Client) -> None:
     first = KedaServer(SIZES.get, str, Address("127.0.0.1", 0), "", "")
     try:
         with pytest.raises(UsageError, match="cannot bind to this address"):

@@ -12,19 +12,19 @@ LOADS = [
 ]
 
 
-def test_every_mode_has_an_answer_to_every_sign() -> None:
+def test_every_mode_has_a_transition_for_every_signal() -> None:
     assert {mode: set(row) for mode, row in TABLE.items()} == {mode: set(Sign) for mode in Mode}
     assert {sign_of(load) for load in LOADS} == set(Sign)
 
 
-def test_nothing_hangs_and_nothing_turns_in_circles() -> None:
+def test_a_constant_load_reaches_a_stable_mode_within_two_steps() -> None:
     """Whatever the mode, an unchanged load leads to rest within two steps."""
     for mode, load in product(Mode, LOADS):
         second = next_mode(next_mode(mode, load), load)
         assert next_mode(second, load) is second, (mode, load)
 
 
-def test_every_mode_is_reached_and_left() -> None:
+def test_every_mode_is_reachable_from_every_other() -> None:
     for mode, other in product(Mode, Mode):
         seen = {mode}
         open_ends = [mode]
@@ -35,7 +35,7 @@ def test_every_mode_is_reached_and_left() -> None:
         assert other in seen
 
 
-def test_steady_means_a_calm_fleet() -> None:
+def test_steady_mode_implies_low_load_and_no_waiting_jobs() -> None:
     for mode, load in product(Mode, LOADS):
         if next_mode(mode, load) is Mode.STEADY:
             assert load is not None
@@ -43,7 +43,7 @@ def test_steady_means_a_calm_fleet() -> None:
             assert not load.waiting
 
 
-def test_a_disturbance_is_answered_from_every_mode_at_once() -> None:
+def test_overload_or_unknown_load_switches_any_mode_in_one_step() -> None:
     for mode in Mode:
         assert next_mode(mode, Load(4, 1, 4)) is Mode.DISTURB_DETECTED
         assert next_mode(mode, None) is Mode.SAFETY_LOCK

@@ -36,43 +36,43 @@ def pids(folder: Path) -> set[int]:
     return {worker.pid for worker in workers_in(folder)}
 
 
-def test_there_are_as_many_as_are_asked_for(folder: Path) -> None:
+def test_the_worker_count_follows_the_requested_size(folder: Path) -> None:
     fleet = workers(folder)
     fleet.keep(3)
-    assert fleet.there() == 3
+    assert fleet.observed() == 3
     first = pids(folder)
     fleet.keep(1)
-    assert fleet.there() == 1
-    until(lambda: len(pids(folder)) == 1, "the end of two", fleet.there)
+    assert fleet.observed() == 1
+    until(lambda: len(pids(folder)) == 1, "the end of two", fleet.observed)
     assert pids(folder) < first
     fleet.keep(2)
     assert len(pids(folder)) == 2
 
 
-def test_who_comes_back_finds_them_at_work(folder: Path) -> None:
+def test_running_workers_are_adopted_after_a_restart(folder: Path) -> None:
     first = workers(folder)
     first.keep(2)
     known = pids(folder)
     first.close()
     second = workers(folder)
-    assert second.there() == 2
+    assert second.observed() == 2
     second.keep(2)
     assert pids(folder) == known
     second.keep(0)
-    until(lambda: not pids(folder), "their end", second.there)
+    until(lambda: not pids(folder), "their end", second.observed)
 
 
-def test_an_id_that_was_given_anew_is_not_taken_for_a_worker(folder: Path) -> None:
+def test_a_reused_pid_is_not_mistaken_for_a_worker(folder: Path) -> None:
     folder.mkdir()
     (folder / f"{os.getpid()}.worker").write_text("1")
     (folder / "strange.worker").write_text("")
     fleet = workers(folder)
-    assert fleet.there() == 0
+    assert fleet.observed() == 0
     fleet.keep(0)
     assert list(folder.iterdir()) == []
 
 
-def test_one_that_does_not_listen_is_ended_after_its_grace(folder: Path) -> None:
+def test_a_worker_that_ignores_sigterm_is_killed_after_the_grace_period(folder: Path) -> None:
     fleet = workers(folder, DEAF, grace_s=0.5)
     fleet.keep(1)
     until((folder.parent / "deaf").exists, "it to be deaf")
@@ -81,9 +81,7 @@ def test_one_that_does_not_listen_is_ended_after_its_grace(folder: Path) -> None
     until(lambda: not pids(folder), "its end", lambda: fleet.keep(0))
 
 
-def test_one_that_ended_is_replaced_and_one_that_fails_at_once_gets_pauses(
-    folder: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_dead_worker_is_replaced_and_a_crash_loop_backs_off(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     fleet = workers(folder)
     fleet.keep(2)
     (first, *_) = pids(folder)
@@ -100,17 +98,17 @@ def test_one_that_ended_is_replaced_and_one_that_fails_at_once_gets_pauses(
     failing = Processes("bad", ["sh", "-c", ends_once_recorded], bad, folder.parent, 1)
     for tries, pause_s in enumerate((1, 2, 4), 1):
         failing.keep(1)
-        until(lambda: failing.there() == 0, "the end of the worker")
+        until(lambda: failing.observed() == 0, "the end of the worker")
         now += pause_s - 0.25
         failing.keep(1)
-        assert failing.there() == 0
+        assert failing.observed() == 0
         assert len(count.read_text()) == tries
         now += 0.25
 
 
-def test_what_cannot_be_run_is_said_and_tried_again(folder: Path) -> None:
+def test_a_missing_program_starts_no_worker_and_a_missing_folder_is_rejected(folder: Path) -> None:
     fleet = Processes("etl", ["/no/such/program"], folder, folder.parent, 1)
     fleet.keep(2)
-    assert fleet.there() == 0
+    assert fleet.observed() == 0
     with pytest.raises(UsageError, match="does not exist"), suppress(OSError):
         Processes("etl", ["true"], folder, folder / "nowhere", 1)

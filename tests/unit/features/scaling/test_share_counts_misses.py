@@ -6,7 +6,7 @@ import pytest
 
 from finality.core.results.success_rate import verdict_of
 from finality.index.changes_from_entries import ended_of
-from finality.index.runs import decode_run
+from finality.index.run_merging import decode_run
 
 
 @pytest.mark.parametrize(

@@ -30,7 +30,7 @@ def test_a_worker_that_exits_before_it_is_recorded_is_replaced(tmp_path: Path, m
     fleet = Processes("etl", ["sh", "-c", "echo >> starts"], state, tmp_path, 1)
 
     fleet.keep(1)
-    assert fleet.there() == 0
+    assert fleet.observed() == 0
     assert list(state.iterdir()) == []
 
     fleet.keep(1)

@@ -13,7 +13,7 @@ from finality.core.records import EVENT, KIND, SEED, TICK, Record
 from finality.features.collectors.collector_lag import CollectorLag
 from finality.features.schedules import checker, contract_schedule
 from finality.features.schedules.expected_runs import decided_in, outlook
-from finality.features.schedules.timetable import Run, Timetable
+from finality.features.schedules.timetable import StartedRun, Timetable
 from finality.options import CollectorOptions
 from finality.settings import Context
 from finality.site.collector_positions import Position, save_position
@@ -44,7 +44,7 @@ def test_slots_whose_input_is_gone_are_listed_and_not_missed(site: Site, restart
     assert row.document()["unjudged"] == [{"first": "2024-10-04T01:00Z", "last": "2024-10-04T02:00Z", "slots": 2}]
 
 
-def test_a_validator_that_was_away_finds_real_misses_in_retained_input(site: Site) -> None:
+def test_a_validator_finds_real_misses_in_retained_input_after_downtime(site: Site) -> None:
     site.validator(expecting())
     site.pass_time(60)
     site.pass_time(60, runs=True)
@@ -71,7 +71,7 @@ def test_changing_a_contract_keeps_the_run_that_was_already_read(site: Site) -> 
     assert site.missed() == []
 
 
-def test_a_contract_that_is_applied_again_owes_nothing_from_in_between(site: Site) -> None:
+def test_a_reapplied_contract_expects_no_runs_from_while_it_was_removed(site: Site) -> None:
     running = site.validator(expecting())
     running.watch([])
     site.pass_time(300)
@@ -91,7 +91,7 @@ def test_a_run_with_a_far_date_counts_for_the_time_of_its_arrival(site: Site) ->
     assert site.missed() == []
 
 
-def test_no_far_date_makes_a_timetable_list_every_slot(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_extreme_date_does_not_make_a_timetable_enumerate_every_slot(monkeypatch: pytest.MonkeyPatch) -> None:
     slots = Schedule.slots
 
     def few_slots(*arguments: Any) -> Iterator[int]:
@@ -101,9 +101,9 @@ def test_no_far_date_makes_a_timetable_list_every_slot(monkeypatch: pytest.Monke
 
     monkeypatch.setattr(Schedule, "slots", few_slots)
     table = Timetable(expecting("*/5 * * * *"), START)
-    assert table.began(Run("far", YEAR_2099)) == YEAR_2099
-    assert table.began(Run("named", YEAR_2099, YEAR_2099)) == YEAR_2099
-    assert table.began(Run("ancient", 1)) is None
+    assert table.began(StartedRun("far", YEAR_2099)) == YEAR_2099
+    assert table.began(StartedRun("named", YEAR_2099, YEAR_2099)) == YEAR_2099
+    assert table.began(StartedRun("ancient", 1)) is None
     missed = table.decide(YEAR_2099) + table.decide(YEAR_2099)
     assert missed == list(range(START + 5 * MINUTE, START + 2_001 * 5 * MINUTE, 5 * MINUTE))
 
@@ -129,13 +129,13 @@ def test_no_run_is_missed_until_its_collector_has_read_past_it_and_the_records_w
 
     assert missed_after(5) == []
     assert missed_after(180) == [], "the collector has never run"
-    assert [figure.value for figure in lag.figures()] == [1]
+    assert [figure.value for figure in lag.metrics()] == [1]
     assert missed_after(5, collected_in_epoch=1) == [], "the failover may have lost those records"
     assert missed_after(0, collected_in_epoch=2) == [], "its records may still be in the source topic"
     site.run(at=START + HOUR)
     site.run(at=START + 3 * HOUR)
     assert missed_after(5) == [2]
-    assert [figure.value for figure in lag.figures()] == [0]
+    assert [figure.value for figure in lag.metrics()] == [0]
 
 
 def test_a_cluster_that_cannot_be_read_does_not_delay_the_misses_of_another(site: Site) -> None:

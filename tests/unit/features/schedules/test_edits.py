@@ -79,7 +79,7 @@ def test_a_frequent_schedule_expects_no_slot_from_before_the_edit(operator):
     assert operator.missed() == [85]
 
 
-def test_a_contract_that_returns_after_five_minutes_owes_nothing_from_in_between(operator):
+def test_a_contract_reapplied_after_five_minutes_misses_no_slot_in_between(operator):
     every_minute = version("* * * * *", grace="20s")
     operator.apply(every_minute)
     operator.until(33, runs=[31, 32, 33])

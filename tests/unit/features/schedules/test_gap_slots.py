@@ -7,7 +7,7 @@ import pytest
 from finality.core.log.ticks import Completeness
 from finality.features.schedules.intervals import timetable_of
 from finality.features.schedules.outage_slots import ends_earlier_slot, gap_over
-from finality.features.schedules.timetable import Run
+from finality.features.schedules.timetable import StartedRun
 from support.across_runs.dependent_runs import contract
 from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT, MINUTE
 
@@ -18,15 +18,15 @@ def test_a_gap_excuses_an_interval_only_when_the_job_may_have_run(days, hour, is
     ticks = Completeness(1)
     gap = [str(MIDNIGHT + hour * HOUR + offset) for offset in (0, MINUTE)]
     ticks.take(0, json.dumps({"at": gap[1], "gaps": [gap]}).encode())
-    runs = [Run("run", MIDNIGHT - day * DAY) for day in range(days)]
+    runs = [StartedRun("run", MIDNIGHT - day * DAY) for day in range(days)]
     assert bool(gap_over(table, MIDNIGHT + 26 * HOUR, ticks, lambda: runs)) == is_excused
 
 
 @pytest.mark.parametrize(("end", "slot"), [(-MINUTE, MIDNIGHT + HOUR), (MINUTE, None)])
 def test_a_punctual_run_takes_its_slot_from_an_earlier_ending_whose_start_was_lost(end, slot):
     table = timetable_of(contract("hourly", {"expect": {"cron": "0 * * * *"}}), MIDNIGHT)
-    assert table.began(Run("before", MIDNIGHT + HOUR + end, is_ending=True)) == MIDNIGHT + HOUR
-    punctual = Run("punctual", MIDNIGHT + HOUR + 2 * MINUTE)
+    assert table.began(StartedRun("before", MIDNIGHT + HOUR + end, is_ending=True)) == MIDNIGHT + HOUR
+    punctual = StartedRun("punctual", MIDNIGHT + HOUR + 2 * MINUTE)
     assert (table.began(punctual), table.filled_by(punctual)) == (slot, slot)
     assert table.decide(MIDNIGHT + 2 * HOUR) == []
 
@@ -37,7 +37,7 @@ def test_a_punctual_run_takes_its_slot_from_an_earlier_ending_whose_start_was_lo
 )
 def test_an_ending_whose_start_fell_into_a_gap_does_not_hide_the_next_missed_slot(end, is_ending, is_earlier):
     table = timetable_of(contract("hourly", {"expect": {"cron": "0 * * * *"}}), MIDNIGHT)
-    run = Run("slow", MIDNIGHT + end, is_ending=is_ending)
+    run = StartedRun("slow", MIDNIGHT + end, is_ending=is_ending)
     assert ends_earlier_slot(table, [MIDNIGHT], run) == is_earlier
     table.decide(MIDNIGHT + 90 * MINUTE)
     slot = table.began(run._replace(follows_gap=ends_earlier_slot(table, [MIDNIGHT + HOUR, MIDNIGHT], run)))

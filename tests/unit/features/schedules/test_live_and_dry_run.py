@@ -25,7 +25,7 @@ from finality.features.schedules.expected_runs import decided_in, outlook
 from finality.features.schedules.timetable import Timetable
 from finality.sources.base import Mapped
 from finality.verify.refold import Refold
-from support.api.kept_notes import KeptNotes
+from support.api.kept_notes import InMemoryNotes
 from support.command import finality
 from support.contract_documents import contract, tree
 from support.histories.drawn import HOME
@@ -46,7 +46,7 @@ class Live:
         self.now = START
         self.records = []
         self.outcomes = {}
-        self.notes = KeptNotes()
+        self.notes = InMemoryNotes()
         self.contracts = [contract({"selector": {"job": "n"}, **spec})]
         voters = (Voters(1, "primary", ("r1",)),)
         start = Genesis(1, str(START), "n", Parameters(), 1, "primary", voters, 4)
@@ -218,7 +218,7 @@ def test_a_changed_schedule_does_not_apply_to_the_time_in_which_the_old_one_was_
     assert list(live.play([], START + 100 * MINUTE)) == ["x@2026-03-28T00:20Z"]
 
 
-def test_an_idle_schedule_is_looked_at_once_an_hour(monkeypatch):
+def test_an_idle_schedule_is_checked_once_an_hour(monkeypatch):
     calls = []
     decide = Timetable.decide
     monkeypatch.setattr(Timetable, "decide", lambda *arguments: calls.append(1) or decide(*arguments))
@@ -239,7 +239,7 @@ def test_a_schedule_that_cannot_be_evaluated_does_not_stop_the_others(monkeypatc
 
 @pytest.mark.outside_data
 @pytest.mark.parametrize("holiday", ["2026-05-01", "IT"])
-def test_the_case_of_business_days(tmp_path, outside_data, holiday):
+def test_the_business_days_case_has_its_expected_outcomes(tmp_path, outside_data, holiday):
     folder = outside_data.parent / "cases" / "t3-sched-business-days"
     expect = {"cron": "0 7 * * 1-5", "zone": "Europe/Rome", "grace": "15m", "holidays": [holiday]}
     file = tmp_path / "contract.yaml"

@@ -28,7 +28,7 @@ def in_utc(expect: Expect, begin: datetime = BEGIN, end: datetime = END) -> list
 
 
 @pytest.mark.parametrize("zone", YEAR)
-def test_a_year_of_mornings(zone: str) -> None:
+def test_a_daily_schedule_has_the_expected_slots_for_a_year(zone: str) -> None:
     table = {date.fromisoformat(day): text for day, text in YEAR[zone].items()}
     right = []
     for number in range(366):
@@ -52,7 +52,7 @@ def test_a_year_of_mornings(zone: str) -> None:
         ("0 0 * * *", "America/Santiago", "2026-09-06", ["04:00"]),  # midnight itself does not exist
     ],
 )
-def test_clock_changes(cron: str, zone: str, day: str, times: list[str]) -> None:
+def test_slots_match_the_expected_times_across_clock_changes(cron: str, zone: str, day: str, times: list[str]) -> None:
     begin = datetime.fromisoformat(f"{day}T00:00+00:00")
     found = in_utc(Expect(cron, zone), begin - timedelta(seconds=1), begin + timedelta(days=1))
     assert [moment.strftime("%H:%M") for moment in found] == times
@@ -69,5 +69,5 @@ def test_clock_changes(cron: str, zone: str, day: str, times: list[str]) -> None
         (Expect("0 5 * * *", "posix/../../etc/passwd"), "zone"),
     ],
 )
-def test_what_is_no_schedule_is_named(expect: Expect, field: str) -> None:
+def test_an_invalid_schedule_is_reported_with_its_field(expect: Expect, field: str) -> None:
     assert fault_of(expect)[0] == field

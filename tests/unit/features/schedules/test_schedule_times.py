@@ -50,7 +50,7 @@ def times(expect, after, count):
         ({"cron": "0 5 25 12 *", "holidays": ["12-25"]}, "2026-01-01T00:00", ""),
     ],
 )
-def test_the_next_slots(expect, after, right):
+def test_the_next_three_slots_match_the_expected_times(expect, after, right):
     assert times(expect, after, 3) == right
 
 
@@ -87,7 +87,7 @@ def test_without_the_package_a_country_is_rejected_and_dates_work(monkeypatch):
     assert times(ROME | {"holidays": ["2026-05-01"]}, "2026-05-01T00:00", 1) == "05-04T05:00"
 
 
-def test_the_next_runs_in_words():
+def test_the_next_runs_are_described_in_plain_text():
     now = ns("2026-03-28T00:00")
     assert next_runs_in_words(parsed({"cron": "0 22 * * *", "zone": "Europe/Rome", "finishBy": "06:00"}), now)[:2] == [
         "next run: Saturday 28 March 2026 at 22:00 Europe/Rome, to finish by Sunday at 06:00",

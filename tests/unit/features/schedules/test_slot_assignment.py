@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 
-from finality.features.schedules.timetable import Run, Timetable
+from finality.features.schedules.timetable import StartedRun, Timetable
 from support.across_runs.dependent_runs import MINUTE, SECOND, contract, dry_run, run
 from support.across_runs.watched_site import HOUR, MIDNIGHT
 
@@ -39,7 +39,7 @@ def test_a_timetable_misses_exactly_the_slot_whose_run_was_removed():
     for seed in range(300):
         expect, empty, starts = punctual_history(seed)
         table = Timetable(contract("db", {"expect": expect}), MIDNIGHT)
-        runs = {slot: Run(str(slot), start) for slot, start in starts.items()}
+        runs = {slot: StartedRun(str(slot), start) for slot, start in starts.items()}
         for one in Random(seed).sample(list(runs.values()), len(runs)):
             table.began(one)
         assert [table.filled_by(one) for one in runs.values()] == list(runs), seed
@@ -82,8 +82,8 @@ def test_any_runs_get_the_same_slots_in_any_order():
         for number in range(12):
             start = MIDNIGHT + dice.randrange(100) * MINUTE
             named = dice.choice((0, 0, 0, start - start % (10 * MINUTE)))
-            ending = Run(str(number), start + dice.randrange(20) * MINUTE, named, is_ending=True)
-            stories.append(dice.choice(([ending], [ending, Run(str(number), start, named)])))
+            ending = StartedRun(str(number), start + dice.randrange(20) * MINUTE, named, is_ending=True)
+            stories.append(dice.choice(([ending], [ending, StartedRun(str(number), start, named)])))
         reports = [report for story in stories for report in story]
         results = set()
         for order in (stories, stories[::-1], [dice.sample(reports, len(reports))], [reports, reports[::-1]]):
@@ -107,14 +107,14 @@ def test_any_runs_get_the_same_slots_in_any_order():
 )
 def test_a_run_prefers_its_nearest_slot_but_is_rather_late_than_very_early(grace, starts, slots):
     table = Timetable(contract("db", {"expect": {"cron": "*/10 * * * *", "grace": grace}}), MIDNIGHT)
-    found = [table.began(Run(str(start), MIDNIGHT + round(start * MINUTE))) for start in starts]
+    found = [table.began(StartedRun(str(start), MIDNIGHT + round(start * MINUTE))) for start in starts]
     assert found == [slot and MIDNIGHT + slot * MINUTE for slot in slots]
 
 
 def test_a_run_that_names_a_slot_displaces_one_that_does_not():
     table = Timetable(contract("db", {"expect": {"cron": "*/10 * * * *", "grace": "25m"}}), MIDNIGHT)
-    unnamed = Run("unnamed", MIDNIGHT + 21 * MINUTE)
-    named = Run("named", MIDNIGHT + 32 * MINUTE, MIDNIGHT + 20 * MINUTE)
+    unnamed = StartedRun("unnamed", MIDNIGHT + 21 * MINUTE)
+    named = StartedRun("named", MIDNIGHT + 32 * MINUTE, MIDNIGHT + 20 * MINUTE)
     table.began(unnamed)
     table.began(named)
     assert (table.filled_by(unnamed), table.filled_by(named)) == (MIDNIGHT + 10 * MINUTE, named.slot)
@@ -127,7 +127,7 @@ def searches_for(monkeypatch, expect, upto, starts):
     search = table.schedule.slots
     monkeypatch.setattr(table.schedule, "slots", lambda after: searches.append(after) or search(after))
     for start in starts:
-        one = Run(str(start), start)
+        one = StartedRun(str(start), start)
         table.unknown_period(one)
         table.began(one)
     return len(searches)

@@ -31,7 +31,7 @@ def rehearsed(site, folder):
 
 
 @pytest.mark.parametrize("expect", [NIGHTLY, {"every": "1d"}, {"successEvery": "1d"}])
-def test_each_series_that_has_run_owes_each_slot(watched, tmp_path, expect):
+def test_each_series_that_has_run_is_expected_in_every_slot(watched, tmp_path, expect):
     site = watched(db=each(expect))
     for day, names in enumerate(("ab", "a", "abc", "b")):
         site.until(MIDNIGHT + day * DAY + 2 * HOUR)
@@ -57,7 +57,7 @@ def test_a_silent_host_ages_but_a_silent_series_does_not(watched, tmp_path):
     rehearsed(site, tmp_path)
 
 
-def test_stored_series_owe_the_first_slot_unless_they_are_old_or_manual(watched):
+def test_stored_series_are_expected_in_the_first_slot_unless_old_or_manual(watched):
     site = watched(db=each())
     for name, days, trigger in (("recent", 1, "scheduled"), ("old", 20, "scheduled"), ("hand", 1, "manual")):
         at = MIDNIGHT - days * DAY
@@ -79,7 +79,7 @@ def test_a_more_specific_contract_retires_a_series(watched):
 @pytest.mark.parametrize(
     ("series", "per", "count"), [("db.*", {}, 1), ("db.*", {"per": "contract"}, 0), ("d[*]", {}, 0)]
 )
-def test_a_schedule_on_a_pattern_should_say_who_owes_the_runs(series, per, count):
+def test_a_schedule_on_a_series_pattern_warns_without_expect_per(series, per, count):
     faults = faults_alone(contract("db", {"selector": {"series": series}, "expect": NIGHTLY | per}))
     assert [(fault.path, fault.warning) for fault in faults] == [("spec.expect.per", True)] * count
 
@@ -150,7 +150,7 @@ def test_a_miss_recommends_reports_if_runs_have_no_start(watched, tmp_path):
 
 
 @pytest.mark.parametrize(("lone_endings", "is_advised"), [(1, False), (2, False), (3, True)])
-def test_a_job_that_sends_starts_is_not_told_to_report_only_its_end(watched, lone_endings, is_advised):
+def test_a_job_that_sends_starts_gets_no_advice_to_set_expect_reports(watched, lone_endings, is_advised):
     """Pings of runs that overlap leave endings that match no start."""
     site = watched(glue={"expect": NIGHTLY})
     site.until(MIDNIGHT + 2 * HOUR)

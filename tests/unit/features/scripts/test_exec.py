@@ -132,7 +132,7 @@ def test_after_a_global_option_the_command_still_gets_its_own_options(case):
     assert ending(case).metrics["exit_code"] == "4"
 
 
-def test_a_signal_reaches_the_command_and_ends_us_too(case):
+def test_a_signal_terminates_both_the_command_and_the_wrapper(case):
     words = [*EXEC, "sh", "-c", "sleep 60 & echo $!; wait"]
     with subprocess.Popen(words, stdout=subprocess.PIPE, start_new_session=True) as process:
         sleeper = process.stdout.readline()

@@ -93,7 +93,7 @@ def test_invalid_pings_are_explained_and_store_nothing(case, monkeypatch):
     assert case.notes == []
 
 
-def test_no_page_and_no_cookie_can_send_a_ping(case):
+def test_pings_from_web_pages_or_with_only_a_cookie_are_rejected(case):
     pages = [
         {"sec-fetch-site": "cross-site", "sec-fetch-mode": "navigate"},
         {"sec-fetch-site": "same-origin"},

@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from finality.features.scripts.reported_run import MAX_TAIL, Run
+from finality.features.scripts.reported_run import MAX_TAIL, ReportedRun
 from finality.options import RedactOptions
 from finality.sources.event_rules import RuleSettings
 from support.api.intake_case import IntakeCase
@@ -22,7 +22,7 @@ from support.api.intake_case import IntakeCase
 def test_no_part_of_a_secret_is_stored(output, monkeypatch, tmp_path):
     monkeypatch.setenv("FINALITY_SPOOL", str(tmp_path))
     with closing(IntakeCase(True, RuleSettings(RedactOptions(mask_messages=("(?s)BEGIN.*END",))))) as case:
-        run = Run("backup", pytest.fail, url=case.serve())
+        run = ReportedRun("backup", pytest.fail, url=case.serve())
         run.begin()
         run.end("FAILED", "ERROR", output, {})
         (message,) = {event.message for event in case.events if event.phase == "FAILED"}

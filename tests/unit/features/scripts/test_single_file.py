@@ -17,7 +17,7 @@ from support.servers.environments import conda_programs
 def program(tmp_path_factory):
     folder = tmp_path_factory.mktemp("download")
     with closing(ApiCase(folder, [])) as case:
-        case.visitor = lambda headers, cookies: None
+        case.principal = lambda headers, cookies: None
         with case.client() as client:
             content, checksum = (client.get(f"/download/finality.pyz{end}").content for end in ("", ".sha256"))
     assert checksum.decode() == f"{sha256(content).hexdigest()}  finality.pyz\n"
@@ -77,7 +77,7 @@ def test_it_reports_spools_and_flushes(program, version, tmp_path):
         ("exec --name x --timeout soon true", "is not a duration"),
     ],
 )
-def test_a_mistake_gets_one_line(program, words, advice):
+def test_wrong_usage_gives_a_one_line_error(program, words, advice):
     done = run(program, *words.split())
     assert done.returncode == 2, done
     assert done.stderr.count("\n") == 1, done

@@ -102,7 +102,7 @@ def test_an_existing_parent_stays_and_an_uncertain_exit_code_decides_nothing(lin
 
 
 @pytest.mark.parametrize("home", ["", "lib/python3.11/site-packages/pyspark"])
-def test_the_defaults_are_found_from_the_programs_place(tmp_path, home):
+def test_spark_defaults_are_found_relative_to_the_program(tmp_path, home):
     command = [str(tmp_path / "bin/spark-submit"), "job.py"]
     assert not link_spark(command, {}, "nightly", RUN_ID).variables
     (tmp_path / home / "conf").mkdir(parents=True)

@@ -5,7 +5,7 @@ import pytest
 from finality.core.alerts import Failure
 from finality.core.errors import UsageError
 from finality.features.self_monitoring.monitor import failure_findings
-from finality.features.self_monitoring.problem_grouping import Finding, group_findings
+from finality.features.self_monitoring.problem_grouping import MonitorProblem, group_findings
 from finality.runtime.log_lines import secrets_of
 from finality.settings import load_context
 from finality.settings.fingerprints import sections_of
@@ -23,8 +23,11 @@ def configured(folder, text):
 
 
 def test_an_outage_of_all_partitions_and_many_sources_opens_few_alerts():
-    findings = [Finding("LOG_TIME_HELD", "", ""), *(Finding("STALLED", f"r{n % 3}", "Redis") for n in range(48))]
-    groups = group_findings(findings + [Finding("SOURCE_BEHIND", f"acme/{n}", "") for n in range(100)])
+    findings = [
+        MonitorProblem("LOG_TIME_HELD", "", ""),
+        *(MonitorProblem("STALLED", f"r{n % 3}", "Redis") for n in range(48)),
+    ]
+    groups = group_findings(findings + [MonitorProblem("SOURCE_BEHIND", f"acme/{n}", "") for n in range(100)])
     assert len(groups) == 7
     assert groups["outcomes"].text == "Redis"
     assert "more than 5" in groups["source_behind"].text
@@ -65,6 +68,6 @@ def test_an_unusable_heartbeat_url_is_rejected_without_being_shown(tmp_path, val
 
 
 def test_a_failing_destination_displaces_no_older_one_and_no_receiver():
-    destinations = [Finding("RECEIVER_FAILING", f"#{9 - age}", "", since=age) for age in range(6)]
-    groups = group_findings([*destinations, Finding("RECEIVER_FAILING", "oncall", "")])
+    destinations = [MonitorProblem("RECEIVER_FAILING", f"#{9 - age}", "", since=age) for age in range(6)]
+    groups = group_findings([*destinations, MonitorProblem("RECEIVER_FAILING", "oncall", "")])
     assert sorted(row.subject for row in groups.values()) == ["", "#5", "#6", "#7", "#8", "#9", "oncall"]

@@ -36,7 +36,7 @@ def listed(site, status="", **selection):
 
 
 @pytest.mark.parametrize("selector", [{"series": "db.a"}, {"series": "db.*"}, {"job": "dump"}, {"job": "du*"}])
-def test_slots_of_an_ended_pause_are_not_missed_by_a_validator_that_was_away(watched, selector):
+def test_slots_of_an_ended_pause_are_not_missed_after_validator_downtime(watched, selector):
     site = watched(db={"selector": selector, "expect": NIGHTLY})
     night(site, 0, "db.a")
     editor(site).pause("default", "db.a", "2d")
@@ -61,7 +61,7 @@ def test_pausing_one_series_of_a_contract_leaves_the_others_monitored(watched, p
     assert site.missed() == [("db.b", 1), ("db.a", 3)]
 
 
-def test_retiring_a_name_that_was_made_up_from_a_pattern_does_not_blind_the_contract(watched):
+def test_retiring_a_placeholder_series_keeps_the_contract_monitored(watched):
     site = watched(db={"selector": {"job": "du*"}, "expect": NIGHTLY})
     restart(site)
     site.run("duplicate")

@@ -8,7 +8,7 @@ import pytest
 
 from finality.api.backend.backend import Backend
 from finality.api.backend.notes import NoteStore
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.core.errors import UsageError
 from finality.core.event import Event
 from finality.core.notes import note_key
@@ -58,13 +58,13 @@ def site(tmp_path, monkeypatch):
     settings = SimpleNamespace(alerts=AlertOptions(receivers=site.receivers))
 
     def say(kind, ident, fields, ends):
-        noted.records.say(note_key(kind, ident), fields, time.time_ns(), ends)
+        noted.records.put_note(note_key(kind, ident), fields, time.time_ns(), ends)
 
     with current_fold():
         events = [encoded_event(Event(job="acme/canonical/prod/run/1", phase="FAILED", series="load"))]
         case = ApiCase(tmp_path, events, 1, noted=noted, say=say)
-    case.visitors = {role: Visitor(role, role, frozenset({"acme"})) for role in ("reader", "operator")}
-    case.visitors["beta"] = Visitor("beta", "admin", frozenset({"beta"}))
+    case.principals = {role: Principal(role, role, frozenset({"acme"})) for role in ("reader", "operator")}
+    case.principals["beta"] = Principal("beta", "admin", frozenset({"beta"}))
     case.read()
     monkeypatch.setattr(Backend, "settings", settings)
     monkeypatch.setattr(Backend, "now_ns", lambda _: site.now)

@@ -39,7 +39,7 @@ def test_a_window_includes_its_start_but_not_its_end(watched):
     assert missed_minutes(site) == [60, 240]
 
 
-def test_windows_of_a_removed_pause_are_not_missed_by_a_validator_that_was_away(watched):
+def test_removed_pause_still_covers_windows_during_validator_downtime(watched):
     site = watched(sync={"expect": HOURLY})
     editor(site).pause("default", "sync", "3h", "01:00")
     site.tick(MIDNIGHT + 2 * HOUR + 30 * MINUTE)
@@ -69,7 +69,7 @@ def test_a_rolling_schedule_gets_an_interval_after_the_window(watched):
     assert missed_minutes(site) == [180]
 
 
-def test_a_stopped_daily_job_cannot_hide_in_a_daily_window(watched):
+def test_daily_pause_does_not_suppress_alert_for_stopped_daily_job(watched):
     site = watched(sync={"expect": {"every": "1d", "grace": "1m"}})
     site.until(MIDNIGHT + HOUR)
     site.run("sync")
@@ -102,7 +102,7 @@ def test_retiring_a_member_closes_only_its_failure(watched):
     assert site.series("backup").retired_members == []
 
 
-def test_a_series_without_members_cannot_lose_one(watched):
+def test_retiring_a_member_requires_split_by(watched):
     site = watched(backup={})
     site.run("backup", labels={"region": "eu"})
     with pytest.raises(UsageError, match="splitBy"):

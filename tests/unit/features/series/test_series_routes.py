@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 
 from finality.api.backend.notes import NoteStore
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.core.event import Event
 from finality.core.notes import note_key
 from finality.features.series.records import BREAKS, EXCUSES
@@ -36,7 +36,7 @@ def api(tmp_path):
     noted = NoteStore()
 
     def say(kind, ident, fields, ends):
-        noted.records.say(note_key(kind, ident), fields, time.time_ns(), ends)
+        noted.records.put_note(note_key(kind, ident), fields, time.time_ns(), ends)
 
     def ask(who, path, body=None):
         return client.request("POST" if body else "GET", f"/api/v1/{path}", json=body, headers={"x-who": who})
@@ -44,9 +44,9 @@ def api(tmp_path):
     with current_fold():
         events = [encoded_event(Event(job=JOB, phase="FAILED", series=SERIES["name"]))]
         case = ApiCase(tmp_path, events, 1, contract=CONTRACT, noted=noted, say=say)
-    case.visitors = {role: Visitor(role, role, frozenset({"acme"})) for role in ROLES}
-    case.visitors |= {name: Visitor(name, "admin", frozenset({name})) for name in ("beta", "gamma")}
-    case.visitors |= {name: Visitor(name, "operator", frozenset({"acme"})) for name in LIKE_SERVICES}
+    case.principals = {role: Principal(role, role, frozenset({"acme"})) for role in ROLES}
+    case.principals |= {name: Principal(name, "admin", frozenset({name})) for name in ("beta", "gamma")}
+    case.principals |= {name: Principal(name, "operator", frozenset({"acme"})) for name in LIKE_SERVICES}
     case.read()
     with closing(case), case.client() as client:
         yield ask, noted.records
@@ -79,7 +79,7 @@ def test_each_change_needs_its_role_and_tenant_and_is_audited(api):
     ]
 
 
-def test_the_excuse_stands_beside_the_unchanged_outcome(api):
+def test_excuse_is_returned_with_the_unchanged_outcome(api):
     ask, _ = api
     before = ask("reader", f"jobs/{JOB}/contract-state").json()
     excuse = ask("operator", "excuses", {"job": JOB, "reason": "the bank was closed"}).json()
@@ -119,7 +119,7 @@ def test_a_secret_in_a_reason_is_not_stored(api, path):
 
 
 @pytest.mark.parametrize("name", LIKE_SERVICES)
-def test_a_token_cannot_pass_for_a_service(api, name):
+def test_token_named_like_a_service_is_audited_as_api_caller(api, name):
     ask, notes = api
     assert ask(name, "excuses", {"job": JOB, "reason": "r"}).status_code == 200
     assert noted_changes(notes, 0)[-1].by == f"API caller {name}"

@@ -43,7 +43,7 @@ def test_a_renamed_job_is_found_until_the_old_name_runs_again(site):
     ("name", "minutes"),
     [("backup-eu", [0]), ("backup-early", [-20]), ("backup-often", [0, 10, 20]), ("invoices-send", [0])],
 )
-def test_an_older_series_or_one_with_another_schedule_or_name_is_no_successor(site, name, minutes):
+def test_older_or_dissimilar_series_is_not_a_successor(site, name, minutes):
     for minute in minutes:
         run_at(site, 2 * HOUR + minute * MINUTE, name)
     assert successor_at(site, 2 * HOUR + 30 * MINUTE) == ""

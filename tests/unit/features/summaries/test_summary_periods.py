@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from finality.core.errors import UsageError
 from finality.features.alerts.receivers.factory import kind_of
+from finality.features.alerts.title import title_of
 from finality.features.objectives.documents import RunCounts
 from finality.features.summaries.documents import ListedSeries, SeriesList, Summary
 from finality.features.summaries.message import notification_of
@@ -78,7 +79,7 @@ def test_the_summary_of_a_monday_covers_the_weekend():
         ({"causes": ("SUMMARY",)}, "no time for its summary"),
     ],
 )
-def test_a_wrong_setting_is_named(settings, words):
+def test_invalid_summary_setting_is_rejected_with_reason(settings, words):
     with pytest.raises(UsageError, match=f"alerts.receivers.boss: .*{words}"):
         check_receivers({"boss": replace(SLACK, **settings)})
 
@@ -106,28 +107,28 @@ def test_a_quiet_week_is_one_line():
     )
 
 
-def test_runs_that_were_not_judged_are_never_called_quiet():
+def test_summary_lists_unjudged_runs():
     news = notification_of(replace(QUIET, runs=RunCounts(met=13, not_judged=1)), "", False)
     assert dict(news.bulletin.rows)["Not judged"].startswith("1 scheduled run, ")
 
 
-def test_a_long_list_is_counted_and_its_names_stay_text():
+def test_long_series_list_is_truncated_and_names_are_escaped():
     name = "<!channel>\n" + "x" * 200
     series = ListedSeries(tenant="acme", name=name, contract="etl", met=0, missed=7, repaired=0)
     news = notification_of(replace(QUIET, series=10_000, failing=SeriesList(10_000, [series] * 10)), "", True)
-    assert news.title == "Weekly summary: 10,000 of 10,000 series are still failing"
+    assert title_of(news) == "Weekly summary: 10,000 of 10,000 series are still failing"
     assert news.bulletin.rows[0][1].endswith("(acme, 7 of 7 runs missed) and 9,998 more")
     assert b"<!channel>" not in kind_of("boss", SLACK).post(news, 0).body
 
 
 def test_runs_without_a_result_are_counted_even_in_a_quiet_week():
     news = notification_of(replace(QUIET, runs=RunCounts(met=13, open=1), awaited=2), "", False)
-    assert news.title.endswith("; 3 runs had no result yet")
+    assert title_of(news).endswith("; 3 runs had no result yet")
 
 
-def test_a_failing_series_without_a_contract_is_told_apart_from_the_misses():
+def test_failing_series_without_contract_is_listed_separately_from_misses():
     failing = SeriesList(1, [ListedSeries(tenant="acme", name="adhoc", contract="", met=0, missed=0, repaired=0)])
     summary = replace(QUIET, runs=RunCounts(met=1, missed=1), without_contract=1, failing=failing)
     news = notification_of(summary, "", False)
-    assert news.title.endswith("; 1 of 2 runs under a contract missed")
+    assert title_of(news).endswith("; 1 of 2 runs under a contract missed")
     assert news.bulletin.rows[0] == ("Still failing", "adhoc (no contract)")

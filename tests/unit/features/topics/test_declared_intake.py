@@ -34,7 +34,7 @@ class Intake:
             metadata = {"name": "payments", "tenant": tenant}
             document = {"apiVersion": "finality.dev/v1alpha1", "kind": "Source", "metadata": metadata, "spec": SPEC}
             version = msgspec.to_builtins(Version(tenant, "payments", 1, 1, 0, document))
-            self.case.kept.notes.say(note_key(VERSIONS.kind, tenant), version, self.case.now)
+            self.case.kept.notes.put_note(note_key(VERSIONS.kind, tenant), version, self.case.now)
         routes = intake_routes(Context(sites={}), self.case.gate, self)
         self.client = TestClient(Litestar([routes], exception_handlers=HANDLERS))
 

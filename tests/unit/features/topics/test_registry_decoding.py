@@ -119,7 +119,7 @@ def test_protobuf_is_read_from_text_with_references_and_from_descriptors(server)
         [],
     ],
 )
-def test_a_failing_registry_never_blames_the_record(server, reply):
+def test_registry_failure_is_retried_instead_of_rejecting_the_record(server, reply):
     server.reply = lambda request: reply
     with pytest.raises(Retry, match="schema registry default"):
         decoder_at(server).decode("avro", framed(1, avro({"id": "a"})))

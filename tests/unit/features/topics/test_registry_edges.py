@@ -101,14 +101,14 @@ def test_an_unknown_route_rejects_the_record_only_while_the_registry_works(regis
     ],
     ids=["a missing reference", "too large"],
 )
-def test_a_schema_that_will_never_load_is_no_outage(registry, answer):
+def test_permanently_unloadable_schema_rejects_the_record(registry, answer):
     registry.answers["/schemas/ids/1"] = answer
     with pytest.raises(Rejected) as caught:
         registry.decoder.decode("avro", ONE)
     assert caught.value.code == "BAD_SCHEMA"
 
 
-def test_invalid_defaults_and_logical_values_cost_no_other_field(registry):
+def test_invalid_defaults_and_logical_values_do_not_affect_other_fields(registry):
     millis = {"type": "long", "logicalType": "timestamp-millis"}
     schema = record_schema(
         id={"type": "string", "default": None},

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from finality.api.backend.freshness import Freshness
 from finality.api.backend.status import DeadLetterTopics
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.operations import dead_letters
 from finality.api.operations.caller import Caller
 from finality.core.errors import UsageError
@@ -56,7 +56,7 @@ def test_the_reader_checks_each_record_whatever_the_catalog_says():
 
 def test_dead_letters_of_a_topic_without_an_owner_are_not_public():
     letter = SimpleNamespace(origin=PLACE, job="")
-    caller = Caller(Visitor("r", "operator", frozenset({"red"})))
+    caller = Caller(Principal("r", "operator", frozenset({"red"})))
     for owners, visible in ((set(), []), ({"red", "blue"}, []), ({"red"}, [letter])):
         backend = Mock()
         backend.status.dead_letters.return_value = ([letter], DeadLetterTopics(owners={PLACE.topic_id: owners}))

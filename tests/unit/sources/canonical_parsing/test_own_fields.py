@@ -49,7 +49,7 @@ def test_a_time_of_any_unit_is_read(given, at, precision):
     assert event.phase == "SUCCEEDED"
 
 
-def test_a_time_without_a_zone_is_told_and_read_with_the_zone_of_the_settings():
+def test_time_without_zone_is_reported_or_uses_the_configured_zone():
     fields = json.dumps({"job": JOB, "end": "2026-11-30 21:15:25"}).encode()
     assert SOURCE.map(fields, ()).unknown == ("end without a zone: name it with --zone, or in the setting zone",)
     mapped = Canonical(SourceSettings(zone="UTC")).map(fields, ())
@@ -57,7 +57,7 @@ def test_a_time_without_a_zone_is_told_and_read_with_the_zone_of_the_settings():
     assert mapped.unknown == ()
 
 
-def test_what_is_written_in_the_form_of_the_log_stays_as_it_is():
+def test_canonical_event_times_round_trip_unchanged():
     event = Event(at=AT, job=JOB, phase="RUNNING", precision="us", start="1796075000000000000")
     trace = Event(at="201042121678000", job=JOB, precision="ns")
     early = Event(at="201042121678000", end="20104212167800", job=JOB)  # no other unit is of this size
@@ -99,7 +99,7 @@ def test_a_time_whose_unit_is_not_certain_is_refused(given):
         ("conditions", {"approved": "true", "applied": False}, {"approved": True, "applied": False}),
     ],
 )
-def test_a_value_is_read_as_it_was_meant(field, given, read):
+def test_field_values_are_normalized(field, given, read):
     assert getattr(event_of(**{field: given}), field) == read
 
 
@@ -121,7 +121,7 @@ def test_a_value_is_read_as_it_was_meant(field, given, read):
         ({"attempt": -1}, "attempt is -1; it must be a whole number from 0 to 1000000"),
     ],
 )
-def test_a_refusal_names_field_value_and_right_form(fields, line):
+def test_rejection_shows_field_value_and_expected_form(fields, line):
     refusal = refusal_of(**fields)
     assert refusal.detail == line
     assert refusal.field
@@ -139,7 +139,7 @@ def test_a_refusal_is_one_line_of_at_most_300_characters(field, value):
     assert len(detail.splitlines()) == 1
 
 
-def test_a_refusal_is_whole_in_another_process():
+def test_rejection_survives_pickling():
     refusal = refusal_of(phase="SUCCESS")
     again = pickle.loads(pickle.dumps(refusal))
     assert vars(again) == vars(refusal)
@@ -164,7 +164,7 @@ def test_small_and_capital_hex_digits_are_one_job():
     assert keys == {"default/ours/i/run/a%2Fb"}
 
 
-def test_a_job_named_by_fields_may_leave_out_what_the_settings_say():
+def test_structured_job_key_defaults_to_configured_tenant_and_instance():
     source = Canonical(SourceSettings(tenant="acme", instance="prod"))
     event = event_of(source, job={"id": 42}, parent={"kind": "batch", "id": "7"})
     assert event.job == "acme/canonical/prod/job/42"
@@ -174,5 +174,5 @@ def test_a_job_named_by_fields_may_leave_out_what_the_settings_say():
 @pytest.mark.parametrize(
     "job", [None, "", "a/b", "a/b/c/d/", {"id": ""}, {"ident": "1"}, 7, {"id": "\ud800"}, "a/b/c/d/\ud800"]
 )
-def test_a_job_that_names_none_is_refused(job):
+def test_invalid_job_key_is_rejected(job):
     assert refusal_of(job=job).field.startswith("job")

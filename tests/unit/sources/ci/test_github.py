@@ -64,7 +64,7 @@ def test_each_status_and_conclusion(status: str, conclusion: str | None, phase: 
     assert event.reason == reason
 
 
-def test_an_ending_dated_before_the_job_began_still_ends_it_and_has_no_end() -> None:
+def test_completion_dated_before_start_ends_the_job_without_end_time() -> None:
     open_ = job(status="queued", started_at="2026-05-04T10:00:00Z")
     skipped = job(
         status="completed",
@@ -155,7 +155,7 @@ def test_a_header_a_wrapper_and_the_shape_alone_name_the_same_event():
             assert map_record(SOURCE, Reading(body)) == wrapped
 
 
-def test_an_unknown_event_is_counted_and_one_without_a_state_says_nothing():
+def test_unknown_event_is_counted_and_stateless_event_is_ignored():
     assert map_record(SOURCE, Reading(b"{}", (("x-github-event", b"quantum_run"),))) == MappingResult(
         (), ("event:quantum_run",)
     )
@@ -163,7 +163,7 @@ def test_an_unknown_event_is_counted_and_one_without_a_state_says_nothing():
         assert map_record(SOURCE, Reading(b"{}", (("x-github-event", name),))) == MappingResult(())
 
 
-def test_pages_of_the_api_in_each_form_and_a_bad_entry_loses_no_other(tmp_path):
+def test_api_pages_are_read_in_every_layout_and_bad_entry_is_skipped(tmp_path):
     runs = [{"id": n, "run_number": n, "workflow_id": 1, "status": "queued"} for n in range(1, 5)]
     pages = [{"total_count": 4, "workflow_runs": [runs[0], {"id": None}, runs[1]]}, {"workflow_runs": runs[2:]}]
     expected = [RUN + str(number) for number in range(1, 5)]
@@ -175,7 +175,7 @@ def test_pages_of_the_api_in_each_form_and_a_bad_entry_loses_no_other(tmp_path):
         assert [event.job for one in given for event in one.events] == expected
 
 
-def test_the_combined_status_of_a_commit_and_the_list_of_a_deployment_s_statuses():
+def test_combined_commit_status_and_deployment_statuses_are_mapped():
     checks = [{"context": "lint", "state": "success"}, {"context": "unit", "state": "failure"}]
     combined = mapped({"state": "failure", "sha": "0a1b", "repository": {"id": 5}, "statuses": checks}).events
     begin = "default/github/default/status/5%2F0a1b%2F"

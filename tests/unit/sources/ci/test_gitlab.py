@@ -47,7 +47,7 @@ def test_each_status_of_a_job_and_of_a_pipeline(status, phase):
     assert one({"object_kind": "build", "build_id": 7, "build_status": status}).phase == phase
 
 
-def test_an_end_with_an_unknown_word_is_an_end_that_nobody_explains():
+def test_finished_job_with_unknown_status_is_inconclusive():
     given = mapped(JOB | {"status": "exploded", "finished_at": "2026-05-04T10:05:00Z"})
     assert given.events[0].phase == "INCONCLUSIVE"
     assert given.unknown == ("status:exploded",)
@@ -64,12 +64,12 @@ def test_an_end_with_an_unknown_word_is_an_end_that_nobody_explains():
         ("ci_quota_exceeded", "CI_QUOTA_EXCEEDED"),
     ],
 )
-def test_a_failed_job_says_why_in_a_webhook_as_in_the_api(said, reason):
+def test_failure_reason_is_the_same_in_webhook_and_api(said, reason):
     hook = {"object_kind": "build", "build_id": 7, "build_status": "failed", "build_failure_reason": said}
     assert one(JOB | {"status": "failed", "failure_reason": said}).reason == one(hook).reason == reason
 
 
-def test_a_reason_beside_a_job_that_did_not_fail_says_nothing():
+def test_failure_reason_of_successful_job_is_ignored():
     hook = {"object_kind": "build", "build_id": 7, "build_status": "success", "build_failure_reason": "unknown_failure"}
     assert one(hook).phase == "SUCCEEDED"
     assert one(hook).reason == ""
@@ -83,7 +83,7 @@ def test_a_time_in_each_way_that_gitlab_writes_it(text):
     assert one(JOB | {"status": "success", "finished_at": text}).end == iso("2026-05-04T10:05:00Z")[0]
 
 
-def test_an_end_before_the_beginning_is_none_and_the_job_ends_all_the_same():
+def test_end_time_before_start_is_dropped_but_job_still_ends():
     late = {"started_at": "2026-05-04T10:05:00Z", "finished_at": "2026-05-02T07:00:00Z"}
     event = one(JOB | {"status": "canceled"} | late)
     assert event.phase == "CANCELLED"
@@ -91,7 +91,7 @@ def test_an_end_before_the_beginning_is_none_and_the_job_ends_all_the_same():
     assert event.at == iso("2026-05-04T10:05:00Z")[0]
 
 
-def test_a_pipeline_that_a_retry_opened_again_runs_though_its_old_end_stands_there():
+def test_retried_pipeline_is_running_despite_stale_end_time():
     jobs = [{"id": 7, "status": "failed", "finished_at": "2026-05-04 10:02:00 UTC"}]
     again = {"id": 8, "status": "running", "started_at": "2026-05-04 10:09:00 UTC"}
     pipeline = {"id": 3, "created_at": "2026-05-04 10:00:00 UTC", "finished_at": "2026-05-04 10:02:01 UTC"}
@@ -113,7 +113,7 @@ def test_a_pipeline_that_was_retried_has_the_new_ending():
         assert (job.phase, job.conflict) == ("SUCCEEDED", False), how
 
 
-def test_a_pipeline_s_run_time_is_the_same_in_its_webhook_and_in_the_api():
+def test_pipeline_run_time_is_the_same_in_webhook_and_api():
     times = {"created_at": "2026-05-04 10:00:00 UTC", "finished_at": "2026-05-04 10:02:01 UTC", "queued_duration": 6}
     hook = one({"object_kind": "pipeline", "object_attributes": {"id": 3, "status": "success"} | times})
     api = one(
@@ -122,7 +122,7 @@ def test_a_pipeline_s_run_time_is_the_same_in_its_webhook_and_in_the_api():
     assert (hook.start, hook.end) == (api.start, api.end) == (iso("2026-05-04T10:00:06Z")[0], api.end)
 
 
-def test_a_job_s_parent_is_its_pipeline_and_a_child_pipeline_s_the_one_that_started_it():
+def test_job_parent_is_its_pipeline_and_child_pipeline_parent_is_upstream():
     child = {"object_kind": "pipeline", "object_attributes": {"id": 4, "status": "running"}, "builds": [JOB]}
     pipeline, job = mapped(child | {"source_pipeline": {"pipeline_id": 3, "job_id": 7}}).events
     assert (pipeline.parent, pipeline.root) == ("default/gitlab/default/pipeline/3",) * 2
@@ -130,7 +130,7 @@ def test_a_job_s_parent_is_its_pipeline_and_a_child_pipeline_s_the_one_that_star
     assert one(JOB).parent == "default/gitlab/default/pipeline/3"
 
 
-def test_what_a_job_may_do_is_a_label_and_how_often_it_was_retried_a_metric():
+def test_allow_failure_is_a_label_and_retry_count_a_metric():
     hook = {"object_kind": "build", "build_id": 7, "build_status": "failed", "build_allow_failure": True}
     event = one(hook | {"retries_count": 2, "ref": "main", "project": {"path_with_namespace": "a/b"}})
     assert event.labels == {"allow_failure": "true", "ref": "main", "project": "a/b"}
@@ -138,7 +138,7 @@ def test_what_a_job_may_do_is_a_label_and_how_often_it_was_retried_a_metric():
     assert event.metrics == {"retries": "2"}
 
 
-def test_pages_one_by_one_merged_and_in_a_list_give_the_same_and_a_bad_entry_loses_no_other():
+def test_flat_and_nested_pages_map_equally_and_bad_entry_is_skipped():
     jobs = [JOB, {**JOB, "id": None}, {**JOB, "id": 8}]
     given = mapped(jobs)
     assert [event.job[-1] for event in given.events] == ["7", "8"]
@@ -149,13 +149,13 @@ def test_pages_one_by_one_merged_and_in_a_list_give_the_same_and_a_bad_entry_los
     assert SOURCE.map(b"[]", ()) == NOTHING
 
 
-def test_a_webhook_in_the_list_of_those_that_were_sent_says_the_same():
+def test_webhook_from_delivery_log_maps_like_the_original():
     hook = {"object_kind": "build", "build_id": 7, "build_status": "failed"}
     sent = {"id": 1, "trigger": "job_hooks", "request_data": hook, "response_status": "503"}
     assert mapped([sent]) == mapped(hook)
 
 
-def test_other_webhooks_say_nothing_and_unknown_ones_are_counted():
+def test_irrelevant_webhooks_are_ignored_and_unknown_ones_counted():
     assert mapped({"object_kind": "push", "project": {}}) == NOTHING
     assert mapped({"object_kind": "quantum", "project": {}}).unknown == ("object_kind:quantum",)
     member = {"event_name": "user_add_to_group", "group_id": 100, "created_at": CREATED}

@@ -49,14 +49,14 @@ def test_each_result_in_a_notification_and_in_the_api(result, phase, reason):
         assert (one(body).phase, one(body).reason, one(body).word) == (phase, reason, result)
 
 
-def test_a_result_before_the_end_is_none():
+def test_result_of_a_running_build_is_ignored():
     assert one(BUILD | {"building": True, "result": "UNSTABLE"}).phase == "RUNNING"
     assert one(note("STARTED", status="FAILURE")).phase == "RUNNING"
     assert one({"number": 12, "url": URL, "result": None}).phase == "RUNNING"
     assert one(BUILD | {"result": None}).phase == "INCONCLUSIVE"
 
 
-def test_a_notification_and_the_api_say_the_same_of_one_build():
+def test_notification_and_api_agree_on_the_same_build():
     told = one(note("COMPLETED", status="SUCCESS", timestamp=START + 61250, duration=61250))
     asked = one(BUILD)
     assert told.job == asked.job
@@ -78,11 +78,11 @@ def test_a_notification_and_the_api_say_the_same_of_one_build():
         ("https://x.example.com/job/job/12/", "job%2F12"),
     ],
 )
-def test_a_build_is_its_job_s_path_and_its_number(address, ident):
+def test_build_key_is_job_path_and_number(address, ident):
     assert one(BUILD | {"url": address}).job == KEY + ident
 
 
-def test_builds_of_folders_in_folders_are_found_by_address_full_name_or_place():
+def test_builds_in_nested_folders_are_keyed_by_url_full_name_or_nesting():
     bare = {"number": 12, "result": "FAILURE", "timestamp": START}
     by_place = {"jobs": [{"name": "etl", "jobs": [{"name": "nightly", "builds": [bare]}]}]}
     by_name = {"fullName": "etl/nightly", "name": "nightly", "builds": [bare]}
@@ -98,13 +98,13 @@ def test_builds_of_folders_in_folders_are_found_by_address_full_name_or_place():
         ({"_class": "hudson.model.FreeStyleProject", "builds": [{"number": 1, "result": "SUCCESS"}]}, "NO_ID"),
     ],
 )
-def test_an_answer_that_names_no_ending_is_refused_with_the_question_that_gets_one(body, code):
+def test_response_without_results_is_rejected_with_suggested_query(body, code):
     with pytest.raises(Rejected, match=code) as refusal:
         mapped(body)
     assert "tree=jobs[fullName,builds[number,url,result" in refusal.value.detail
 
 
-def test_text_times_of_older_plugins_lack_the_zeros_of_their_milliseconds():
+def test_unpadded_milliseconds_from_older_plugins_are_parsed():
     event = one(note("COMPLETED", status="SUCCESS", timestamp="2026-05-04T10:00:01.7+00:00"))
     assert event.end == "1777888801007000000"
 

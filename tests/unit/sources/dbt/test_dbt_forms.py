@@ -31,7 +31,7 @@ def line(name: str, level: str = "info", node: dict[str, Any] | None = None, **d
     return {"info": info, "data": data | ({"node_info": {"unique_id": "model.a.b"} | node} if node else {})}
 
 
-def test_a_log_of_level_info_tells_every_end_that_one_of_level_debug_tells() -> None:
+def test_info_and_debug_logs_give_the_same_final_states() -> None:
     brief = [line for line in LINES if line["info"]["level"] != "debug"]
     assert len(brief) < len(LINES) / 4
     whole = told(LINES)
@@ -68,7 +68,7 @@ def test_the_result_line_of_each_kind_of_node_ends_it(name: str, status: str, no
     assert state.phase == phase
 
 
-def test_a_result_line_of_an_old_version_without_its_node_is_no_fault() -> None:
+def test_old_result_line_without_node_is_ignored() -> None:
     assert told([line("LogModelResult", status="success")]) == {}
 
 
@@ -90,7 +90,7 @@ def test_a_command_ends_at_level_info(name: str, data: dict[str, Any], phase: st
     assert told([begun, ended])[""].phase == phase
 
 
-def test_an_interrupted_command_is_cancelled_though_the_last_line_says_no_success() -> None:
+def test_interrupted_command_is_cancelled_despite_success_false() -> None:
     last = line("CommandCompleted", "debug", success=False)
     last["info"]["ts"] = "2026-01-01T00:00:09Z"
     assert told([line("MainReportVersion"), line("MainKeyboardInterrupt"), last])[""].phase == "CANCELLED"
@@ -113,7 +113,7 @@ def result(name: str, status: str, **more: Any) -> dict[str, Any]:
     return {"unique_id": name, "status": status, "timing": timing, "execution_time": 3.0, "failures": None} | more
 
 
-def test_an_artifact_tells_how_each_node_ended_under_the_ids_of_the_log() -> None:
+def test_artifact_gives_node_results_under_the_same_ids_as_the_log() -> None:
     document = artifact(
         result("model.shop.items", "success", adapter_response={"rows_affected": 7}),
         result("test.shop.unique.1", "fail", failures=4),
@@ -138,7 +138,7 @@ def test_an_artifact_tells_how_each_node_ended_under_the_ids_of_the_log() -> Non
     assert states["test.shop.unique.1"].metrics["failures"] == "4"
 
 
-def test_an_artifact_says_of_the_command_only_that_it_failed() -> None:
+def test_successful_artifact_gives_no_event_for_the_command() -> None:
     assert set(told([artifact(result("model.a.b", "success"))])) == {"model.a.b"}
 
 

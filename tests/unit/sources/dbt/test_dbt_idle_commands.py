@@ -77,7 +77,7 @@ def test_a_build_keeps_every_node_that_it_ran_in_its_log_and_in_its_artifact(tmp
 
 
 @pytest.mark.parametrize("command", ["docs generate", "compile", "show"])
-def test_the_artifact_of_an_idle_command_gives_no_run_and_says_why(tmp_path: Path, command: str) -> None:
+def test_idle_command_artifact_gives_no_run_and_reports_why(tmp_path: Path, command: str) -> None:
     found = checked(tmp_path, [COMMANDS[command]["results"]])
     assert found["jobs"] == []
     assert list(found["unknown_words"]) == [f"nodes of dbt {command} were not run, and do not count"]

@@ -26,7 +26,7 @@ def source() -> Dbt:
     return Dbt(SourceSettings())
 
 
-def test_every_made_node_and_command_ends_as_its_table_says_in_any_order(source: Dbt) -> None:
+def test_synthetic_nodes_and_commands_reach_expected_states_in_any_order(source: Dbt) -> None:
     nodes = {
         NODE + quote(f"{row['invocation_id']}/{row['unique_id']}", safe=""): row
         for row in read_table(FOLDER / "nodes.expected.tsv")
@@ -92,7 +92,7 @@ def test_each_result_status_becomes_its_phase(source: Dbt, status: str, phase: s
 
 
 @pytest.mark.parametrize("status", ["exploded", "None", "", None, 5])
-def test_an_end_with_a_status_that_nobody_knows_is_inconclusive_and_counted(source: Dbt, status: Any) -> None:
+def test_unknown_final_status_is_inconclusive_and_counted(source: Dbt, status: Any) -> None:
     mapped = source.map(finished(status), ())
     assert mapped.events[0].phase == "INCONCLUSIVE"
     assert len(mapped.unknown) == 1

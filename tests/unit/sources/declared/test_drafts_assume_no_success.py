@@ -28,7 +28,7 @@ def table_of(draft: str) -> list[list[str]]:
 
 @pytest.mark.parametrize("word", ["DONE", "complete", "Completed", "job.finished"])
 @pytest.mark.parametrize("other", [{"state": "running"}, {"state": "failed", "error": "no disk"}])
-def test_a_word_that_may_only_mean_ended_is_no_success_until_its_line_is_edited(tmp_path, word, other) -> None:
+def test_ambiguous_final_status_is_inconclusive_until_draft_is_edited(tmp_path, word, other) -> None:
     records = runs({"state": word}, other)
     draft = suggest_source(records)
     assert phases(draft, records, tmp_path)[0] == "INCONCLUSIVE"
@@ -52,7 +52,7 @@ def test_a_field_that_has_never_shown_a_failure_proves_no_success(tmp_path, fiel
         lambda word: {"report": {"exit": {"kind": word}}},
     ],
 )
-def test_a_field_whose_values_are_results_decides_wherever_it_is(tmp_path, nested) -> None:
+def test_result_field_decides_the_phase_at_any_depth(tmp_path, nested) -> None:
     ended = [{"state": "COMPLETED", **nested(word)} for word in ("SUCCESSFUL", "FAILED", "SUCCESSFUL", "CANCELED")]
     records = runs(*ended, {"state": "RUNNING"})
     jobs = jobs_of(source_in(suggest_source(records)), records, tmp_path).values()
@@ -68,7 +68,7 @@ def test_a_field_whose_values_are_results_decides_wherever_it_is(tmp_path, neste
         (lambda word: {"result": {"ok": "green", "failed": "red"}[word]}, "result"),
     ],
 )
-def test_a_field_that_may_not_be_the_runs_result_is_named_and_not_used(tmp_path, fields, named) -> None:
+def test_uncertain_result_field_is_flagged_and_not_used(tmp_path, fields, named) -> None:
     records = runs(*({"state": "done", **fields(word)} for word in ("ok", "failed")))
     draft = suggest_source(records)
     assert f"# CHECK: {named} may give a run's result" in draft
@@ -109,7 +109,7 @@ def test_a_preset_a_built_in_source_and_an_exit_code_get_the_table_too(record, r
 
 @pytest.mark.parametrize("open_runs", [1, 2, 4])
 @pytest.mark.parametrize("ending", ["success", "completed", "warning"])
-def test_open_runs_and_unknown_endings_do_not_make_the_jobs_id_that_of_a_run(open_runs, ending) -> None:
+def test_draft_does_not_use_recurring_job_id_as_run_id(open_runs, ending) -> None:
     records = runs(*[{"status": "running"}] * 2, *[{"status": ending}] * 4, *[{"status": "running"}] * open_runs)
     for hour, record in enumerate(records):
         record["jobId"] = f"job-{hour % 2}"

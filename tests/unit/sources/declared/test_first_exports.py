@@ -40,7 +40,7 @@ def first_event(records):
         "| runid | status |\n| :--- | ---: |\n| 1 | ok |\n| 2 | failed |\n",
     ],
 )
-def test_the_rules_and_the_row_count_of_a_database_client_are_no_records(tmp_path, table):
+def test_database_client_borders_and_row_count_are_skipped(tmp_path, table):
     path = tmp_path / "runs.txt"
     path.write_text(table)
     found = check_file(source_in(suggest_for_file(path)), path)

@@ -20,7 +20,7 @@ def endings(name: str, records: list[Any], folder: Path, *fields: str) -> dict[s
     return {ident: tuple(job[field] for field in ("phase", "attempt", *fields)) for ident, job in jobs.items()}
 
 
-def test_celery(tmp_path: Path) -> None:
+def test_celery_preset_maps_task_events(tmp_path: Path) -> None:
     steps = [
         ("a", "received", {"name": "mail", "retries": 0, "parent_id": None}),
         ("a", "started", {}),
@@ -66,7 +66,7 @@ def test_celery_follows_a_redelivered_task_although_clocks_differ(tmp_path: Path
     }
 
 
-def test_prefect(tmp_path: Path) -> None:
+def test_prefect_preset_maps_flow_and_task_runs(tmp_path: Path) -> None:
     steps = [
         ("flow-run.a", "PENDING", "Pending", 0),
         ("flow-run.a", "RUNNING", "Running", 1),
@@ -98,7 +98,7 @@ def changes(rows: list[tuple[str, Any]]) -> list[Any]:
     return [*({"schema": {}, "payload": event} if at % 2 else event for at, event in enumerate(events)), None]
 
 
-def test_airflow(tmp_path: Path) -> None:
+def test_airflow_preset_maps_dag_runs_and_task_instances(tmp_path: Path) -> None:
     run = {"dag_id": "d", "run_id": "r", "run_type": "manual", "start_date": "2026-05-04T02:00:00.000000Z"}
     task = run | {"task_id": "t", "map_index": -1}
     rows = [
@@ -118,7 +118,7 @@ def test_airflow(tmp_path: Path) -> None:
     }
 
 
-def test_spring_batch(tmp_path: Path) -> None:
+def test_spring_batch_preset_maps_job_and_step_executions(tmp_path: Path) -> None:
     job = {"job_execution_id": 1, "start_time": T * 10**6}
     rows = [
         ("batch_job_execution", job | {"status": "STARTED", "version": 1}),
@@ -131,7 +131,7 @@ def test_spring_batch(tmp_path: Path) -> None:
     }
 
 
-def test_eventbridge(tmp_path: Path) -> None:
+def test_eventbridge_preset_maps_state_change_events(tmp_path: Path) -> None:
     batch = {"jobId": "b", "jobDefinition": "arn:aws:batch:eu-west-1:1:job-definition/render:3", "startedAt": T * 1000}
     machine = {"executionArn": "e", "stateMachineArn": "arn:aws:states:eu-west-1:1:stateMachine:orders"}
     details = [

@@ -111,7 +111,7 @@ def test_the_commands_work_together_on_a_csv_export(tmp_path: Path) -> None:
 
 
 @pytest.mark.outside_data
-def test_the_cases_that_need_a_mapping_give_their_truth(outside_data: Path) -> None:
+def test_custom_mapping_cases_give_expected_jobs(outside_data: Path) -> None:
     cases = outside_data.parent / "cases"
     dag_runs = """
         where: {op: [c, u, r]}

@@ -70,7 +70,7 @@ def first(source, record):
 
 
 @pytest.mark.parametrize("row", TABLE.strip().splitlines(), ids=lambda row: "-".join(row.split("|")[:2]))
-def test_the_jobs_of_the_samples_are_described_as_the_table_says(row):
+def test_sample_jobs_have_expected_names_and_links(row):
     source, key, *expected = row.split("|")
     (job,) = (job for name, job in jobs_of(source).items() if name.endswith(key))
     assert list(names_of(job).values()) == expected

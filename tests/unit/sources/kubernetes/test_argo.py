@@ -143,7 +143,7 @@ def test_a_hook_is_not_an_attempt_of_a_retry_node() -> None:
 
 
 @pytest.mark.parametrize("compress", [gzip.compress, zstd.compress], ids=["gzip", "zstd"])
-def test_packed_nodes_say_the_same_as_plain_ones(compress) -> None:
+def test_compressed_nodes_map_like_plain_nodes(compress) -> None:
     box = workflow(FAIL_FAST)
     plain = mapped(box)
     packed = base64.b64encode(compress(json.dumps(box["status"].pop("nodes")).encode())).decode()
@@ -151,7 +151,7 @@ def test_packed_nodes_say_the_same_as_plain_ones(compress) -> None:
     assert mapped(box) == plain
 
 
-def test_a_workflow_keeps_its_own_state_if_its_nodes_do_not_unpack_or_unpack_too_far() -> None:
+def test_workflow_keeps_its_state_if_compressed_nodes_are_corrupt_or_huge() -> None:
     box = workflow(FAIL_FAST)
     del box["status"]["nodes"]
     (alone,) = mapped(box).events
@@ -174,7 +174,7 @@ def test_nodes_kept_in_a_database_are_reported() -> None:
     assert mapped(box).unknown == ("nodes:offloaded",)
 
 
-def test_nodes_that_a_stop_ended_are_cancelled_and_those_that_failed_before_it_are_not() -> None:
+def test_shutdown_cancels_nodes_but_keeps_earlier_failures() -> None:
     box = workflow(FAIL_FAST)
     box["spec"]["shutdown"] = "Terminate"
     node = {"type": "Pod", "phase": "Failed", "finishedAt": "2020-05-06T16:15:59Z"}
@@ -191,7 +191,7 @@ def test_nodes_that_a_stop_ended_are_cancelled_and_those_that_failed_before_it_a
     }
 
 
-def test_more_nodes_than_any_workflow_has_are_reported_and_do_not_cost_its_ending() -> None:
+def test_too_many_nodes_are_reported_and_workflow_state_is_kept() -> None:
     box = workflow(FAIL_FAST)
     box["status"]["nodes"] = {str(number): {} for number in range(20_000)}
     given = mapped(box)
@@ -199,7 +199,7 @@ def test_more_nodes_than_any_workflow_has_are_reported_and_do_not_cost_its_endin
     assert given.unknown == ("nodes:too many",)
 
 
-def test_the_list_of_argo_s_own_server_names_no_kind() -> None:
+def test_argo_server_list_without_kind_is_recognized() -> None:
     box = workflow(FAIL_FAST)
     bare = {name: part for name, part in box.items() if name not in ("kind", "apiVersion")}
     page = {"metadata": {"resourceVersion": "5"}, "items": [bare]}

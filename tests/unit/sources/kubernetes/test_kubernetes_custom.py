@@ -126,7 +126,7 @@ def test_each_state_of_a_custom_job(kind: str, version: str, status: dict[str, A
 
 
 @pytest.mark.parametrize("word", ["Completed", "Complete", "Finished", "Done"])
-def test_a_word_that_says_over_is_no_success_where_the_object_says_otherwise(word: str) -> None:
+def test_completed_status_is_failed_if_other_fields_show_failure(word: str) -> None:
     for beside in (
         {"result": "Failed"},
         {"reason": "Error"},
@@ -145,7 +145,7 @@ def test_a_word_that_says_over_is_no_success_where_the_object_says_otherwise(wor
         assert mapped("Import", "example.org/v1", {"phase": word} | beside).events[0].phase == "SUCCEEDED", beside
 
 
-def test_an_ended_condition_outranks_an_open_word() -> None:
+def test_terminal_condition_overrides_running_status() -> None:
     (event,) = mapped(
         "Import", "example.org/v1", {"phase": "Running"} | true("Failed", reason="DeadlineExceeded")
     ).events
@@ -154,7 +154,7 @@ def test_an_ended_condition_outranks_an_open_word() -> None:
     assert event.end == iso(AT)[0]
 
 
-def test_an_object_that_ended_with_a_word_nobody_knows_is_inconclusive_and_reported() -> None:
+def test_finished_object_with_unknown_status_is_inconclusive_and_reported() -> None:
     given = mapped("Import", "example.org/v1", {"phase": "Levitated", "completionTime": AT})
     assert given.events[0].phase == "INCONCLUSIVE"
     assert given.events[0].end == iso(AT)[0]
@@ -174,9 +174,7 @@ def test_an_object_that_ended_with_a_word_nobody_knows_is_inconclusive_and_repor
         ("RUNNING", "STABLE", "running", "RUNNING"),
     ],
 )
-def test_a_flink_job_that_was_stopped_to_go_on_later_has_not_finished(
-    state: str, life: str, wanted: str, phase: str
-) -> None:
+def test_suspended_or_upgrading_flink_job_has_not_finished(state: str, life: str, wanted: str, phase: str) -> None:
     times = {"startTime": "1797732000000", "updateTime": "1797733200000"}
     status = {"lifecycleState": life, "jobStatus": {"state": state} | times}
     (event,) = mapped("FlinkDeployment", "flink.apache.org/v1beta1", status, {"job": {"state": wanted}}).events

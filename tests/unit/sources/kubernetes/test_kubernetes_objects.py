@@ -21,20 +21,20 @@ def mapped(box: dict[str, Any]) -> MappingResult:
     return map_record(SOURCE, Reading(json.dumps(box).encode()))
 
 
-def test_bookmarks_and_errors_of_a_watch_say_nothing_of_a_job() -> None:
+def test_watch_bookmarks_and_errors_are_ignored() -> None:
     bookmark = {"type": "BOOKMARK", "object": {"kind": "Job", "apiVersion": "batch/v1", "metadata": {}}}
     error = {"type": "ERROR", "object": {"kind": "Status", "code": 410, "reason": "Expired"}}
     assert mapped(bookmark) == mapped(error) == MappingResult(())
     assert mapped({"type": "SYNCED", "object": {}}).unknown == ("frame:SYNCED",)
 
 
-def test_things_that_do_not_end_give_no_job() -> None:
+def test_non_job_resources_are_ignored() -> None:
     base = {"metadata": {"name": "x", "uid": "u", "resourceVersion": "1"}, "status": {"phase": "Failed"}}
     for kind, version in (("PersistentVolume", "v1"), ("Deployment", "apps/v1"), ("Lease", "coordination.k8s.io/v1")):
         assert mapped(base | {"kind": kind, "apiVersion": version}) == MappingResult(())
 
 
-def test_a_custom_resource_of_an_unknown_kind_is_read_by_shared_words_or_counted() -> None:
+def test_unknown_custom_resource_uses_common_statuses_or_is_counted() -> None:
     meta = {"metadata": {"name": "x", "uid": "u", "resourceVersion": "7"}}
     done = {"type": "Succeeded", "status": "True", "lastTransitionTime": "2024-01-01T00:00:00Z"}
     (event,) = mapped(
@@ -83,7 +83,7 @@ def test_a_failed_pod_says_why(status: dict[str, Any], reason: str) -> None:
     assert event.reason == reason
 
 
-def test_a_pod_that_failed_in_an_init_container_ended_with_that() -> None:
+def test_init_container_failure_gives_pod_end_time_and_exit_code() -> None:
     end = {"exitCode": 3, "reason": "Error", "finishedAt": "2026-11-30T20:00:05Z", "startedAt": "2026-11-30T20:00:01Z"}
     status = {
         "phase": "Failed",
@@ -141,7 +141,7 @@ def test_reasons_of_tekton_runs(value: str, why: str, phase: str, reason: str) -
     assert event.word == f"Succeeded={value}/{why}"
 
 
-def test_a_task_that_its_late_pipeline_cancelled_was_not_cancelled_by_a_user() -> None:
+def test_task_cancelled_by_pipeline_timeout_has_reason_timeout() -> None:
     row = {"type": "Succeeded", "status": "False", "reason": "TaskRunCancelled"}
     why = "TaskRun cancelled as the PipelineRun it belongs to has timed out."
     box = {"kind": "TaskRun", "apiVersion": "tekton.dev/v1", "metadata": {"uid": "u"}, "status": {"conditions": [row]}}
@@ -174,7 +174,7 @@ def test_a_file_with_all_jobs_of_a_large_cluster_is_read_job_by_job(kind: str, t
     assert [event.job for event in found] == [f"default/kubernetes/default/job/u{number}" for number in range(100)]
 
 
-def test_an_archive_that_lost_the_conditions_still_says_that_it_is_over():
+def test_archived_object_without_conditions_ends_at_completion_time():
     over = {"metadata": {"uid": "u"}, "status": {"completionTime": "2026-05-04T10:00:00Z"}}
     for kind, version, phase in (("Job", "batch/v1", "SUCCEEDED"), ("TaskRun", "tekton.dev/v1", "INCONCLUSIVE")):
         (event,) = mapped(over | {"kind": kind, "apiVersion": version}).events

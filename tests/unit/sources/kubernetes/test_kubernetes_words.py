@@ -69,28 +69,28 @@ def mapped(kind, group, status, frame=""):
 
 
 @pytest.mark.parametrize(("kind", "group"), STATES)
-def test_each_documented_state(kind, group):
+def test_each_documented_state_maps_to_its_phase(kind, group):
     member, words = STATES[kind, group]
     assert {word: mapped(kind, group, {member: word}).events[0].phase for word in words} == words
 
 
-def test_what_waits_in_the_middle_of_its_run_is_running():
+def test_backup_waiting_for_plugin_operations_is_running():
     for word in ("WaitingForPluginOperations", "WaitingForPluginOperationsPartiallyFailed"):
         assert mapped("Backup", "velero.io", {"phase": word, "startTimestamp": AT}).events[0].phase == "RUNNING"
 
 
 @pytest.mark.parametrize("frame", ["", "MODIFIED", "DELETED"])
-def test_an_object_that_is_taken_away_after_its_end_keeps_it(frame):
+def test_deleting_a_finished_object_does_not_change_its_phase(frame):
     (event,) = mapped("Backup", "velero.io", {"phase": "Deleting", "completionTimestamp": AT}, frame).events
     assert (event.phase, event.deleted) == ("", False)
 
 
-def test_schedules_and_templates_are_no_jobs():
+def test_schedules_and_templates_are_ignored():
     for kind, group in (("Schedule", "velero.io"), ("CronWorkflow", "argoproj.io"), ("ScheduledBackup", "cnpg.io")):
         assert mapped(kind, group, {"phase": "Failed"}) == NOTHING
 
 
-def test_what_serves_and_never_ends_is_counted_and_no_job():
+def test_long_running_resource_is_counted_as_unknown_kind():
     for status in (
         {"phase": "Progressing"},
         {"phase": "Healthy"},
@@ -110,7 +110,7 @@ def test_what_serves_and_never_ends_is_counted_and_no_job():
         ("the pod failed, see its log", "FAILED", "ERROR"),
     ],
 )
-def test_the_reason_of_a_run_that_did_not_succeed(reason, phase, said):
+def test_unsuccessful_build_run_reason_maps_to_phase_and_reason(reason, phase, said):
     row = {"type": "Succeeded", "status": "False", "reason": reason, "lastTransitionTime": AT}
     (event,) = mapped("BuildRun", "shipwright.io", {"conditions": [row]}).events
     assert event.phase == phase
@@ -128,7 +128,7 @@ def test_the_reason_of_a_run_that_did_not_succeed(reason, phase, said):
         ("Error (exit code 1)", "ERROR"),
     ],
 )
-def test_a_reason_that_stands_in_a_message_only(message, reason):
+def test_failure_reason_is_extracted_from_the_message(message, reason):
     state = {"state": "FAILED", "errorMessage": message}
     events = [
         mapped("SparkApplication", "sparkoperator.k8s.io", {"applicationState": state}).events[0],

@@ -34,12 +34,12 @@ def told(*records: bytes) -> State:
 
 
 @pytest.mark.parametrize("later", ["10:05:00Z", "10:05:00.004Z", "11:00:00Z"])
-def test_a_failed_query_of_spark_has_failed_though_its_end_says_complete(later: str) -> None:
+def test_failed_spark_query_stays_failed_after_complete_event(later: str) -> None:
     state = told(event("START"), event("FAIL", "10:05:00Z"), event("COMPLETE", later))
     assert (state.phase, state.conflict, state.end) == ("FAILED", False, "1780308300000000000")
 
 
-def test_an_abort_counts_before_a_success_and_a_failure_before_both() -> None:
+def test_failure_overrides_abort_and_abort_overrides_success() -> None:
     assert told(event("ABORT"), event("COMPLETE")).phase == "CANCELLED"
     assert told(event("ABORT"), event("COMPLETE"), event("FAIL")).phase == "FAILED"
 
@@ -52,7 +52,7 @@ def test_an_ending_without_a_certain_time_still_ends_the_run(kind: str, time: st
     assert state.phase == {"COMPLETE": "SUCCEEDED", "FAIL": "FAILED", "ABORT": "CANCELLED"}[kind]
 
 
-def test_a_time_without_a_zone_is_reported_with_the_way_out() -> None:
+def test_time_without_zone_is_reported_with_remedy() -> None:
     assert SOURCE.map(event("ABORT", "10:00:00.5"), ()).unknown == (
         "eventTime without a zone: name it with --zone, or in the setting zone",
     )
@@ -60,13 +60,13 @@ def test_a_time_without_a_zone_is_reported_with_the_way_out() -> None:
 
 
 @pytest.mark.parametrize("kind", ["MODEL", "TEST", "SNAPSHOT", "SEED", None], ids=str)
-def test_a_node_of_dbt_was_skipped_or_ended_in_an_unknown_way(kind: str | None) -> None:
+def test_dbt_node_abort_is_skipped_and_other_is_inconclusive(kind: str | None) -> None:
     node = {"integration": "DBT", "processingType": "BATCH"} | ({"jobType": kind} if kind else {})
     assert told(event("START", job_type=node), event("ABORT", job_type=node)).phase == "SKIPPED"
     assert told(event("START", job_type=node), event("OTHER", job_type=node)).phase == "INCONCLUSIVE"
 
 
-def test_other_says_nothing_of_a_run_that_is_no_node_of_dbt() -> None:
+def test_other_event_does_not_end_a_run_that_is_not_a_dbt_node() -> None:
     command = {"integration": "DBT", "jobType": "JOB"}
     for job_type in (SPARK, command):
         assert told(event("START", job_type=job_type), event("OTHER", job_type=job_type)).phase == "RUNNING"

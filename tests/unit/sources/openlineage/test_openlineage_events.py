@@ -25,7 +25,7 @@ def source() -> OpenLineage:
     return OpenLineage(SourceSettings())
 
 
-def test_every_made_run_ends_as_its_table_says_in_any_order(source: OpenLineage) -> None:
+def test_synthetic_runs_reach_expected_states_in_any_order(source: OpenLineage) -> None:
     rows = {openlineage_job(row): row for row in read_table(FOLDER / "runs.expected.tsv")}
     mapped = map_file(source, FOLDER / "events.ndjson.gz")
     assert mapped.rejected == {"NO_RUN": 2}
@@ -40,7 +40,7 @@ def test_every_made_run_ends_as_its_table_says_in_any_order(source: OpenLineage)
     }
 
 
-def test_a_run_that_says_complete_several_times_ended_with_the_last_one(source: OpenLineage) -> None:
+def test_last_of_several_complete_events_sets_the_end(source: OpenLineage) -> None:
     (state,) = (
         state
         for job, state in reduce_events(map_file(source, FOLDER / "events.ndjson.gz").events).items()
@@ -123,7 +123,7 @@ def test_a_task_that_gives_up_early_is_failed_by_the_end_of_its_dag_run(source: 
     assert told[RUN + "dag-run"][:2] == ("FAILED", "ERROR")
 
 
-def test_skipped_and_upstream_failed_are_told_by_the_end_of_the_dag_run_alone(source: OpenLineage) -> None:
+def test_skipped_and_upstream_failed_tasks_come_from_the_dag_run_end(source: OpenLineage) -> None:
     told = ends(source, dag_end("FAIL", 9, branch="skipped", late="UPSTREAM_FAILED", gone="removed", fine="success"))
     assert told == {
         RUN + "dag-run": ("FAILED", "ERROR", 1),
@@ -133,12 +133,12 @@ def test_skipped_and_upstream_failed_are_told_by_the_end_of_the_dag_run_alone(so
     }
 
 
-def test_the_last_word_wins_over_a_complete_from_a_worker_whose_clock_is_ahead(source: OpenLineage) -> None:
+def test_dag_run_task_state_overrides_complete_from_skewed_worker(source: OpenLineage) -> None:
     told = ends(source, airflow("COMPLETE", 1, 50, "run-1"), dag_end("COMPLETE", 9, load="skipped"))
     assert told[TASK + "dag-run%2Fload"][:2] == ("SKIPPED", "")
 
 
-def test_open_words_and_words_nobody_knows_end_no_task(source: OpenLineage) -> None:
+def test_non_terminal_and_unknown_task_states_end_no_task(source: OpenLineage) -> None:
     mapped = source.map(dag_end("FAIL", 9, a="running", b="up_for_retry", c=None, d="levitating", e=5), ())
     assert [(event.job, event.ends_children) for event in mapped.events] == [
         (RUN + "dag-run", ends) for ends in (False, True)

@@ -46,7 +46,7 @@ def test_each_task_of_the_airflow_night_is_one_job_with_its_tries() -> None:
         }, order
 
 
-def test_nodes_of_the_dbt_build_that_failed_and_that_were_skipped_are_told_apart() -> None:
+def test_failed_and_skipped_dbt_nodes_are_distinguished() -> None:
     for order, events in event_orderings(map_file(SOURCE, DBT).events):
         nodes = {name: state.phase for name, state in told(events).items() if ".sql." not in name}
         assert nodes == {
@@ -60,14 +60,14 @@ def test_nodes_of_the_dbt_build_that_failed_and_that_were_skipped_are_told_apart
 
 
 @pytest.mark.parametrize("path", [AIRFLOW, DBT], ids=["airflow", "dbt"])
-def test_every_recorded_event_is_taken_without_an_unknown_word(path: Path) -> None:
+def test_every_recorded_event_maps_without_unknown_values(path: Path) -> None:
     mapped = map_file(SOURCE, path)
     assert mapped.rejected == {}
     assert mapped.unknown == {}
     assert all(event.at and event.precision == "us" for event in mapped.events)
 
 
-def test_statements_of_a_dbt_node_are_runs_of_their_own_and_name_it_as_parent() -> None:
+def test_dbt_sql_statements_are_child_runs_of_their_node() -> None:
     events = map_file(SOURCE, DBT).events
     nodes = {event.job: event.name for event in events if event.labels["type"] != "SQL"}
     statements = [event for event in events if event.labels["type"] == "SQL"]
@@ -75,7 +75,7 @@ def test_statements_of_a_dbt_node_are_runs_of_their_own_and_name_it_as_parent() 
     assert all(event.name.startswith(nodes[event.parent] + ".sql.") for event in statements)
 
 
-def test_the_log_of_the_same_dbt_build_says_the_same_of_each_node() -> None:
+def test_dbt_log_of_the_same_build_gives_the_same_node_states() -> None:
     mapped = map_file(Dbt(SourceSettings()), DATA / "producers" / "dbt-log.jsonl.gz")
     assert len(mapped.lines) == 191
     assert mapped.rejected == {}
@@ -102,7 +102,7 @@ def by_hand(line: int, kind: str) -> Event:
     return told
 
 
-def test_a_task_that_a_person_marked_successful_is_the_one_that_was_running() -> None:
+def test_manual_success_applies_to_the_running_task() -> None:
     started = map_file(SOURCE, AIRFLOW).of_line(3)
     for _, events in event_orderings([*started, by_hand(4, "COMPLETE")]):
         found = reduce_events(events)

@@ -49,7 +49,7 @@ def test_the_application_and_its_queries_are_children_of_the_launcher():
 
 
 @pytest.mark.parametrize(("old", "new"), [('"finality-exec"', '"airflow"'), ('"name": "nightly"}', '"name": "a/b"}')])
-def test_another_root_is_no_launcher(old, new):
+def test_unrelated_root_is_not_treated_as_launcher(old, new):
     records = json.loads(json.dumps(recording("wrapped-error").events).replace(old, new))
     assert {event.parent.split("/")[1] for event in mapped(records) if event.parent} == {"openlineage"}
 

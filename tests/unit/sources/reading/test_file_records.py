@@ -57,7 +57,7 @@ def test_a_pipe_gives_every_record(pipe, source, times):
     assert len(jobs_of(pipe((LINES + b"\n") * times), source)) == 3 * times
 
 
-def test_a_packed_pipe_gives_every_record(pipe):
+def test_gzipped_pipe_gives_every_record(pipe):
     assert len(jobs_of(pipe(gzip.compress(LINES)))) == 3
 
 
@@ -70,7 +70,7 @@ def test_standard_input_gives_every_record():
     assert done.stdout == b"3\n"
 
 
-def test_a_pipe_that_was_read_to_its_end_says_so(pipe):
+def test_reading_a_pipe_twice_is_a_usage_error(pipe):
     file = InputFile(pipe(LINES))
     file.settle()
     assert len(list(read_json(file))) == 3
@@ -89,7 +89,7 @@ def packed_as_zip(content):
     ("pack", "command"),
     [(packed_as_zip, "unzip -p"), (bz2.compress, "bzip2 -dc"), (lzma.compress, "xz -dc")],
 )
-def test_a_packed_form_that_is_not_read_names_the_command_that_unpacks_it(tmp_path, pack, command):
+def test_unsupported_compression_error_suggests_unpack_command(tmp_path, pack, command):
     path = tmp_path / "events"
     path.write_bytes(pack(LINES))
     for source in ("", "canonical"):
@@ -108,7 +108,7 @@ def test_a_packed_form_that_is_not_read_names_the_command_that_unpacks_it(tmp_pa
         (b"hello\n", "sources list"),
     ],
 )
-def test_a_text_that_no_source_knows_is_told_with_what_to_do(tmp_path, content, said):
+def test_unrecognized_input_is_rejected_with_remedy(tmp_path, content, said):
     path = tmp_path / ("long-name-" * 20)
     path.write_bytes(content)
     with pytest.raises(UsageError) as error:
@@ -117,7 +117,7 @@ def test_a_text_that_no_source_knows_is_told_with_what_to_do(tmp_path, content, 
     assert len(str(error.value)) <= 300
 
 
-def test_a_file_of_which_nothing_could_be_read_is_an_error_and_one_bad_record_is_none(tmp_path):
+def test_file_is_an_error_only_if_no_record_is_readable(tmp_path):
     bad = tmp_path / "bad"
     good = tmp_path / "good"
     bad.write_bytes(b'{"job":"a/b/c/d/1","phase":"SUCCESS"}\n' * 2)
@@ -127,7 +127,7 @@ def test_a_file_of_which_nothing_could_be_read_is_an_error_and_one_bad_record_is
         jobs_of(bad)
 
 
-def test_a_missing_file_is_told():
+def test_missing_file_is_reported():
     with pytest.raises(DependencyError, match="No such file"):
         jobs_of("/nowhere/at/all")
 
@@ -145,7 +145,7 @@ def test_a_missing_file_is_told():
     ids=["cdevent", "cdevent in a cloudevent", "own event that quotes others"],
 )
 @pytest.mark.parametrize("slash", ["/", "\\/"])
-def test_a_record_is_known_by_its_outermost_members(tmp_path, record, job, slash):
+def test_source_is_detected_from_top_level_fields(tmp_path, record, job, slash):
     path = tmp_path / "events"
     path.write_text(json.dumps(record).replace("/", slash))
     assert jobs_of(path) == [job]
@@ -159,7 +159,7 @@ def test_the_entries_of_a_page_and_of_a_list_are_given_one_by_one(tmp_path):
     assert first == Reading(b'{"total":3,"runs":[' + json.dumps(OWN[0]).encode() + b"]}", (), "page.json:1#0")
 
 
-def test_what_stands_around_a_list_is_repeated_while_that_costs_little(tmp_path):
+def test_large_page_envelope_fields_are_dropped_for_long_lists(tmp_path):
     path = tmp_path / "page.json"
     for entries, is_kept in ((100, True), (10_000, False)):
         path.write_text(json.dumps({"repository": {"id": 7, "about": "x" * 5_000}, "runs": [1] * entries}))
@@ -176,7 +176,7 @@ def test_a_document_without_entries_is_a_record_itself(tmp_path, text):
         assert [reading.value.decode() for reading in read_json(path, pages, lists)] == [text]
 
 
-def test_all_who_look_for_the_source_share_one_reading_of_a_file(tmp_path):
+def test_source_detectors_share_one_read_of_a_file(tmp_path):
     path = tmp_path / "jobs.json"
     path.write_text("\n".join(map(json.dumps, OWN)))
     file = InputFile(path)

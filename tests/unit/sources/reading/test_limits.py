@@ -22,11 +22,11 @@ TOLD = {
 
 
 @pytest.mark.parametrize("limit", TOLD)
-def test_each_limit_stands_on_the_page_with_its_value(limit):
+def test_each_limit_is_documented_with_its_value(limit):
     rows = [line.split(" | ") for line in PAGE.read_text("utf-8").partition("## Limits")[2].splitlines()]
     assert [row[1] for row in rows if row[0].startswith(f"| {limit}")] == [TOLD[limit]]
 
 
-def test_the_page_has_no_limit_that_the_code_has_not():
+def test_no_documented_limit_is_missing_from_the_code():
     table = PAGE.read_text("utf-8").partition("## Limits")[2]
     assert sum(line.startswith("| ") for line in table.splitlines()) == len(TOLD) + 2

@@ -43,7 +43,7 @@ def code_of(source, value, headers):
 
 
 @pytest.mark.parametrize("recorded", SETS, ids=lambda recorded: recorded.source)
-def test_a_text_that_is_none_costs_nothing_but_an_id(recorded):
+def test_invalid_unicode_rejects_a_record_only_in_an_id(recorded):
     source = SOURCES[recorded.source]
     readings = [
         row for file in recorded.files for row in islice(source.read(file), 0, 300, 60) if row.value[:1] == b"{"

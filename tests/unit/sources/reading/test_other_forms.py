@@ -33,7 +33,7 @@ FORMS = [
 
 
 @pytest.mark.parametrize(("text", "said"), FORMS)
-def test_a_form_that_is_not_read_is_named(tmp_path, text, said):
+def test_unsupported_format_is_identified_in_the_error(tmp_path, text, said):
     path = tmp_path / "saved"
     path.write_text(text, "utf-8")
     with pytest.raises(UsageError) as error:
@@ -42,14 +42,14 @@ def test_a_form_that_is_not_read_is_named(tmp_path, text, said):
     assert len(str(error.value)) <= 300
 
 
-def test_forms_that_a_source_names_come_first():
+def test_source_specific_format_hints_take_precedence():
     own = OtherForm(r".*\bBadge\b", "a badge", "cirunner export")
     assert remedy(b"<html>Badge</html>", [own]) == "it looks like a badge; get supported input from: cirunner export"
     assert remedy(b"badge", ()) == ""
 
 
 @pytest.mark.parametrize("begin", ["", "{", "12:00:00 ", "completed\t"])
-def test_the_forms_take_linear_time(begin):
+def test_format_detection_takes_linear_time(begin):
     forms = [form for source in SOURCES for form in getattr(source, "other_forms", ())]
     began = time.process_time()
     for part in ("1", "\n", "\t", '{"runs":', '{"jobs":', '"slurm":{', '{"_source":', '{"topic":', "\t12345", "a"):

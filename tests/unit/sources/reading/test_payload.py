@@ -87,11 +87,11 @@ def test_each_fault_has_its_code(value: bytes, code: str) -> None:
         (b'{"a":NaN,"b":1796075725532000001}', 1796075725532000001),
     ],
 )
-def test_what_programs_write_against_the_standard_costs_nothing_that_stands_beside_it(value: bytes, found: int) -> None:
+def test_nonstandard_json_does_not_affect_other_fields(value: bytes, found: int) -> None:
     assert json_object(value)["b"] == found
 
 
-def test_text_that_is_none_is_shown_as_such_and_makes_no_key() -> None:
+def test_invalid_utf_8_is_replaced_in_text_and_rejected_in_keys() -> None:
     name = json_object(b'{"a":"caf\xe9"}')["a"]
     assert clip(name) == "caf\ufffd"
     with pytest.raises(Rejected) as refusal:
@@ -99,14 +99,14 @@ def test_text_that_is_none_is_shown_as_such_and_makes_no_key() -> None:
     assert refusal.value.code == "KEY_NOT_TEXT"
 
 
-def test_64_levels_are_taken() -> None:
+def test_64_nesting_levels_are_accepted() -> None:
     assert json_object(b'{"a":' * 64 + b"1" + b"}" * 64)
 
 
 @pytest.mark.slow
 @FUZZ
 @given(JSON)
-def test_any_document_is_read_as_it_is_however_it_is_written(document: Any) -> None:
+def test_any_json_document_parses_regardless_of_formatting(document: Any) -> None:
     for text in (
         json.dumps(document),
         json.dumps(document, indent=2, ensure_ascii=False),
@@ -117,7 +117,7 @@ def test_any_document_is_read_as_it_is_however_it_is_written(document: Any) -> N
 
 @FUZZ
 @given(st.binary(max_size=200))
-def test_no_bytes_raise_anything_but_a_rejection(value: bytes) -> None:
+def test_arbitrary_bytes_raise_only_rejections(value: bytes) -> None:
     with suppress(Rejected):
         json_value(value)
 
@@ -147,7 +147,7 @@ def test_the_largest_hostile_documents_take_bounded_time(value: bytes) -> None:
     assert time.process_time() - before < 20  # a quadratic reader takes hours
 
 
-def test_the_lines_of_a_file_are_read_plain_or_packed(tmp_path: Path) -> None:
+def test_lines_are_read_from_plain_and_compressed_files(tmp_path: Path) -> None:
     content = b"one\r\n\ntwo\nthree"
     plain = tmp_path / "lines.txt"
     packed = tmp_path / "lines.gz"
@@ -160,7 +160,7 @@ def test_the_lines_of_a_file_are_read_plain_or_packed(tmp_path: Path) -> None:
         assert [(r.value, r.where) for r in read_lines(path)] == [(v, f"{path.name}:{n}") for v, n in expected]
 
 
-def test_a_line_over_the_limit_is_yielded_cut_and_its_neighbours_stay(tmp_path: Path) -> None:
+def test_oversized_line_is_truncated_and_other_lines_are_kept(tmp_path: Path) -> None:
     path = tmp_path / "huge"
     path.write_bytes(b"a\n" + b"x" * (MAX_BYTES * 2) + b"\nb\n")
     first, huge, last = read_lines(path)
@@ -214,7 +214,7 @@ def test_an_array_longer_than_one_record_may_be_is_read(tmp_path: Path) -> None:
     assert sum(1 for _ in read_json(path)) == 6000
 
 
-def test_a_missing_file_and_a_cut_off_gzip_file_are_told_in_one_line(tmp_path: Path) -> None:
+def test_missing_and_truncated_compressed_files_are_reported(tmp_path: Path) -> None:
     with pytest.raises(DependencyError, match="cannot open"):
         list(read_json(tmp_path / "nowhere"))
     cut = tmp_path / "cut.gz"
@@ -264,7 +264,7 @@ def test_a_measurement_is_plain_decimal_text(value: object, text: str) -> None:
     assert decimal_text(value) == text
 
 
-def test_long_texts_are_cut_with_a_mark() -> None:
+def test_long_text_is_truncated_with_an_ellipsis() -> None:
     assert clip("abcdef", 4) == "abc…"
     assert clip("abcd", 4) == "abcd"
 

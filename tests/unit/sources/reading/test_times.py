@@ -59,12 +59,12 @@ def test_a_time_with_a_zone_is_exact(text: str, stamp: str, precision: str) -> N
         "2021-01-01T00:00:00Z\n",
     ],
 )
-def test_what_is_not_certain_is_unknown(text: str) -> None:
+def test_ambiguous_or_invalid_time_is_unknown(text: str) -> None:
     assert iso(text) == UNKNOWN_TIME
 
 
 @needs_zones
-def test_a_zone_of_the_settings_is_for_times_without_one_only() -> None:
+def test_configured_zone_applies_only_to_times_without_a_zone() -> None:
     berlin = zone_of("Europe/Berlin")
     assert iso("2024-06-01T00:00:00", berlin) == ("1717192800000000000", "s")
     assert iso("2024-06-01T00:00:00Z", berlin) == ("1717200000000000000", "s")
@@ -84,7 +84,7 @@ def test_a_zone_that_does_not_exist_is_a_wrong_setting(name: str) -> None:
         zone_of(name)
 
 
-def test_no_zone_is_no_zone() -> None:
+def test_empty_zone_setting_is_none_and_utc_is_applied() -> None:
     assert zone_of("") is None
     assert iso("2024-06-01T00:00:00", zone_of("UTC")) == ("1717200000000000000", "s")
 
@@ -100,7 +100,7 @@ def test_any_time_in_any_zone_is_read_as_python_reads_it(moment: datetime, minut
 
 @FUZZ
 @given(st.text(max_size=40))
-def test_no_text_raises(text: str) -> None:
+def test_arbitrary_text_never_raises(text: str) -> None:
     stamp, precision = iso(text)
     assert (stamp == "") == (precision == "none")
 
@@ -118,5 +118,5 @@ def test_no_text_raises(text: str) -> None:
         (10**40, "s", UNKNOWN_TIME),
     ],
 )
-def test_counts_since_1970(value: int, unit: str, expected: tuple[str, str]) -> None:
+def test_epoch_times_are_converted_to_nanoseconds(value: int, unit: str, expected: tuple[str, str]) -> None:
     assert epoch(value, unit) == expected

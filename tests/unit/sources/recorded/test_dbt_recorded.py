@@ -50,7 +50,7 @@ def states(mapped: MappedFile) -> dict[str, State]:
     return reduce_events(mapped.events)
 
 
-def test_all_39_node_executions_and_12_invocations_end_as_the_tables_say_in_any_order(mapped: MappedFile) -> None:
+def test_39_nodes_and_12_invocations_reach_expected_states_in_any_order(mapped: MappedFile) -> None:
     expected = {node_key(row): row["expected"] for row in table("nodes.expected.tsv")}
     assert Counter(expected.values()) == {"SUCCEEDED": 36, "FAILED": 3}
     expected |= {INVOCATION + row["invocation_id"]: row["command_expected"] for row in table("streams.expected.tsv")}
@@ -62,7 +62,7 @@ def test_all_39_node_executions_and_12_invocations_end_as_the_tables_say_in_any_
         assert {job: state.table_phase for job, state in reduce_events(events).items()} == expected, order
 
 
-def test_times_and_figures_of_each_node_are_those_of_the_table(states: dict[str, State]) -> None:
+def test_node_times_and_metrics_match_the_expected_table(states: dict[str, State]) -> None:
     for row in table("nodes.expected.tsv"):
         state = states[node_key(row)]
         assert state.start == iso(row["node_started_at"] + "Z")[0]

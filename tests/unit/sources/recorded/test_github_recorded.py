@@ -59,7 +59,7 @@ def hook(line: int) -> Event:
     return event
 
 
-def test_every_polled_run_reaches_its_truth_in_any_order() -> None:
+def test_polled_runs_reach_expected_states_in_any_order() -> None:
     truth = {key("run", row["run_id"]): row["final_by_updated_at"] for row in RUNS}
     assert len(truth) == 122
     for how, readings in delivery_orders(POLLS):
@@ -117,7 +117,7 @@ def test_run_2874767918_waits_for_a_person_and_then_succeeds_in_attempt_2() -> N
     assert state.attempts == 2
 
 
-def test_run_6804432015_says_two_endings_at_one_time_and_is_reported() -> None:
+def test_run_6804432015_with_two_simultaneous_endings_is_a_conflict() -> None:
     state = states(POLLS)[key("run", 6804432015)]
     assert (state.phase, state.conflict) == ("CONFLICT", True)
 
@@ -163,7 +163,7 @@ def test_a_start_after_the_state_is_left_out_and_no_duration_is_negative() -> No
         assert not (event.start and event.at) or int(event.start) <= int(event.at)
 
 
-def test_action_rerequested_brings_the_old_success_and_no_new_state() -> None:
+def test_action_rerequested_repeats_the_previous_state() -> None:
     for line in (15, 16):
         assert (hook(line).phase, hook(line).at) == (hook(9).phase, hook(9).at)
 
@@ -176,7 +176,7 @@ def test_commit_statuses_without_action_are_states_of_repository_commit_and_cont
         assert ident.endswith("/6113728f27ae82c7b1a177c8d03f9e96e0adf246/default")
 
 
-def test_a_deployment_status_that_carries_a_whole_run_speaks_for_its_deployment_only() -> None:
+def test_deployment_status_with_embedded_run_maps_to_the_deployment() -> None:
     assert hook(17).job == key("deployment", 145988746)
     assert hook(17).phase == "RUNNING"
     assert hook(17).labels["environment"] == "github-pages"
@@ -188,7 +188,7 @@ def test_the_header_names_the_event_where_there_is_no_wrapper() -> None:
         assert mapped(record["payload"], record["event"]) == map_record(SOURCE, HOOKS[line - 1])
 
 
-def test_a_payload_without_any_name_is_told_by_its_shape() -> None:
+def test_payload_without_event_name_is_detected_by_shape() -> None:
     for line in set(range(1, 33)) - {23}:
         record = json.loads(HOOKS[line - 1].value)
         assert mapped(record["payload"]) == map_record(SOURCE, HOOKS[line - 1]), line
@@ -204,7 +204,7 @@ def test_a_page_of_the_api_gives_each_run_and_a_bad_one_loses_no_other() -> None
         SOURCE.map(json.dumps({"workflow_runs": [{"id": None}]}).encode(), ())
 
 
-def test_an_unknown_word_is_kept_and_counted_and_never_a_success() -> None:
+def test_unknown_status_is_kept_and_counted_and_never_a_success() -> None:
     run = json.loads(POLLS[0].value)["workflow_run"]
     for status, conclusion, word, phase in (
         ("parked", None, "parked", "UNKNOWN"),
@@ -254,7 +254,7 @@ def test_a_job_knows_its_run_as_parent_and_root() -> None:
     assert (hook(24).parent, hook(24).root) == (key("run", 2202229078), key("run", 2202229078))
 
 
-def test_tenant_and_instance_of_the_settings_stand_in_the_key() -> None:
+def test_job_key_includes_configured_tenant_and_instance() -> None:
     source = GitHub(SourceSettings(tenant="blue", instance="ghe-1"))
     (given,) = [map_record(source, POLLS[0])]
     assert given.events[0].job == "blue/github/ghe-1/run/2874767916"

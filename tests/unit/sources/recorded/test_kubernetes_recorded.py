@@ -62,7 +62,7 @@ def first(line: int) -> Event:
 
 
 @pytest.mark.parametrize("row", TRUTH, ids=lambda row: f"{row['line']}-{row['kind']}")
-def test_every_object_has_its_truth(row: dict[str, str]) -> None:
+def test_every_object_maps_to_its_expected_state(row: dict[str, str]) -> None:
     line = int(row["line"])
     given = map_record(SOURCE, LINES[line - 1])
     if line in NAMELESS:
@@ -83,7 +83,7 @@ def test_every_object_has_its_truth(row: dict[str, str]) -> None:
         assert (event.start == "") == (row["kind"] == "ExecHooksRun")
 
 
-def test_every_uid_reaches_its_truth_in_any_order() -> None:
+def test_every_uid_reaches_its_expected_state_in_any_order() -> None:
     single = {
         f"{row['kind'].rstrip('?').lower()}/{row['uid']}": (row["expected"], False) for row in TRUTH if row["uid"]
     }
@@ -113,7 +113,7 @@ def test_the_most_restarts_are_4_and_the_most_attempts_13() -> None:
     assert first(46).attempt == 13
 
 
-def test_15_objects_without_kind_are_told_by_their_shape() -> None:
+def test_15_objects_without_kind_are_detected_by_shape() -> None:
     bare = [line for line, box in enumerate(OBJECTS, 1) if "kind" not in box and "apiVersion" not in box]
     assert bare == [76, *range(81, 86), *range(107, 116)]
     assert mapped({"metadata": {"name": "x", "uid": "u"}, "data": {}}).code == "NO_KIND"
@@ -181,20 +181,20 @@ def test_objects_without_status_are_pending() -> None:
         assert first(line).word == ""
 
 
-def test_go_s_zero_time_is_unknown() -> None:
+def test_go_zero_time_is_unknown() -> None:
     row = OBJECTS[24]["status"]["conditions"][0]
     assert row["type"] == "FailureTarget"
     assert row["lastTransitionTime"] == "0001-01-01T00:00:00Z"
     assert first(25).at == ""
 
 
-def test_a_pod_that_is_being_deleted_says_how_it_stands_until_it_is_gone() -> None:
+def test_terminating_pod_keeps_its_phase_and_has_deleting_condition() -> None:
     assert first(6).phase == "PENDING"
     assert first(6).conditions == {"deleting": True}
     assert first(10).conditions == {}
 
 
-def test_a_watch_frame_and_the_object_alone_say_the_same_state() -> None:
+def test_watch_frame_and_bare_object_give_the_same_state() -> None:
     (alone,) = mapped(OBJECTS[16]).events
     for frame in ("ADDED", "MODIFIED"):
         (event,) = mapped({"type": frame, "object": OBJECTS[16]}).events
@@ -227,7 +227,7 @@ def test_an_ending_without_a_time_keeps_none() -> None:
     assert gone.at == ""
 
 
-def test_items_of_a_typed_list_take_its_kind_and_a_bad_one_loses_no_other() -> None:
+def test_typed_list_items_inherit_its_kind_and_bad_item_is_skipped() -> None:
     jobs = [{key: box for key, box in OBJECTS[line].items() if key not in ("kind", "apiVersion")} for line in (0, 2)]
     given = mapped({"kind": "JobList", "apiVersion": "batch/v1", "items": [jobs[0], {"status": {}}, jobs[1]]})
     assert [event.phase for event in given.events] == ["FAILED", "SUCCEEDED"]
@@ -236,7 +236,7 @@ def test_items_of_a_typed_list_take_its_kind_and_a_bad_one_loses_no_other() -> N
     assert mapped({"kind": "List", "apiVersion": "v1", "items": OBJECTS[:3]}).events[2].phase == "SUCCEEDED"
 
 
-def test_an_unknown_word_of_a_known_kind_is_kept_and_is_no_ending() -> None:
+def test_unknown_status_of_known_kind_is_kept_and_not_terminal() -> None:
     box = OBJECTS[33] | {"status": {"phase": "Levitating"}}
     given = mapped(box)
     assert given.events[0].phase == "UNKNOWN"

@@ -50,7 +50,7 @@ def lines_of(mapped: MappedFile, *numbers: int) -> list[Event]:
     return [event for number in numbers for event in mapped.of_line(number)]
 
 
-def test_all_64_runs_end_as_the_table_says_in_any_order(mapped: MappedFile, table: dict[str, dict[str, str]]) -> None:
+def test_all_64_runs_reach_expected_states_in_any_order(mapped: MappedFile, table: dict[str, dict[str, str]]) -> None:
     expected = {openlineage_job(row): row["expected"] for row in table.values()}
     assert len(expected) == 64
     assert sum(job.startswith(TASK) for job in expected) == 13
@@ -99,7 +99,7 @@ def test_an_event_without_producer_and_12_without_schema_url_count_like_others(
         assert all(mapped.lines[number] == "NO_RUN" or mapped.of_line(number) for number in bare)
 
 
-def test_16_runs_have_an_ending_and_no_start_and_end_all_the_same(
+def test_16_runs_without_a_start_event_still_succeed(
     states: dict[str, State], table: dict[str, dict[str, str]]
 ) -> None:
     unstarted = [RUN + run for run, row in table.items() if row["has_start"] == "0" and row["terminal_events"] != "0"]
@@ -143,7 +143,7 @@ def test_lines_103_and_104_without_type_change_no_phase_whatever_their_order(
     assert states[first.job].table_phase == "UNKNOWN"
 
 
-def test_line_65_has_a_run_id_that_is_no_uuid(mapped: MappedFile) -> None:
+def test_non_uuid_run_id_on_line_65_is_accepted(mapped: MappedFile) -> None:
     (event,) = mapped.of_line(65)
     assert event.job == RUN + "run_id"
     assert event.name == "job_namespace.job_name"
@@ -160,7 +160,7 @@ def test_line_78_without_zone_is_unknown_until_the_setting_gives_one(mapped: Map
     assert zoned.precision == "us"
 
 
-def test_21_events_at_plus_10_hours_are_told_in_utc(mapped: MappedFile) -> None:
+def test_times_at_plus_10_hours_are_converted_to_utc(mapped: MappedFile) -> None:
     (event,) = mapped.of_line(89)
     assert event.at == "1598742000000000000"
     assert event.precision == "ms"
@@ -190,11 +190,11 @@ def test_line_101_of_159_kb_is_read(source: OpenLineage, mapped: MappedFile) -> 
     assert len(mapped.of_line(101)) == 1
 
 
-def test_the_job_name_with_a_spider_on_it_is_kept(mapped: MappedFile) -> None:
+def test_job_name_with_emoji_is_preserved(mapped: MappedFile) -> None:
     assert [event.name for event in mapped.events if "🕷" in event.name] == ["my-scheduler-namespace.myjob.buggy_task🕷"]
 
 
-def test_broken_facets_on_lines_83_to_87_do_not_cost_the_ending(mapped: MappedFile) -> None:
+def test_broken_facets_on_lines_83_to_87_do_not_affect_the_final_phase(mapped: MappedFile) -> None:
     events = lines_of(mapped, *range(83, 88))
     assert {event.phase for event in events} == {"SUCCEEDED"}
     assert {event.parent for event in events} == {""}

@@ -50,7 +50,7 @@ def row_id(row: dict[str, str]) -> str:
 
 
 @pytest.mark.parametrize("row", [row for row in TRUTH if row["run_id"]], ids=row_id)
-def test_every_history_has_its_truth(row: dict[str, str]) -> None:
+def test_every_history_maps_to_its_expected_state(row: dict[str, str]) -> None:
     state = states([LINES[int(row["line"]) - 1]])[key(row["run_id"])]
     assert state.table_phase == row["expected"]
     assert not state.conflict
@@ -71,7 +71,7 @@ def test_episodes_of_every_history_are_counted(row: dict[str, str]) -> None:
     assert found == {name: row[name] for name in found}
 
 
-def test_every_run_reaches_its_truth_in_any_order() -> None:
+def test_every_run_reaches_its_expected_state_in_any_order() -> None:
     truth = {key(row["run_id"]): row["expected"] for row in TRUTH if row["run_id"]}
     assert len(truth) == 55
     for how, readings in delivery_orders(LINES):
@@ -84,7 +84,7 @@ def test_a_history_without_a_run_id_is_rejected_and_loses_no_other() -> None:
     assert codes[1] == "NO_ID"
 
 
-def test_both_spellings_of_a_type_are_one_word() -> None:
+def test_both_event_type_spellings_are_normalized() -> None:
     screaming = [one for one in HISTORIES if one[0]["eventType"].startswith("EVENT_TYPE_")]
     assert len(screaming) == 14
     assert {event.word for line in range(1, 65) for event in events(line)} == {
@@ -228,7 +228,9 @@ def test_an_unknown_event_type_is_counted_and_ends_nothing() -> None:
         ("WorkflowExecutionCompleted", {"newExecutionRunId": "r2"}, "SUCCEEDED", ""),
     ],
 )
-def test_endings_that_the_recorded_set_lacks(word: str, attributes: dict[str, str], phase: str, reason: str) -> None:
+def test_close_events_absent_from_recordings_map_to_phase_and_reason(
+    word: str, attributes: dict[str, str], phase: str, reason: str
+) -> None:
     field = word[:1].lower() + word[1:] + "EventAttributes"
     event = {"eventId": "6", "eventType": word, "eventTime": "2030-01-01T00:00:00Z", field: attributes}
     last = mapped([*HISTORIES[2][:5], event]).events[-1]
@@ -243,6 +245,6 @@ def test_no_duration_is_negative() -> None:
             assert not (event.start and event.end) or int(event.start) <= int(event.end)
 
 
-def test_the_run_knows_its_start_and_its_end() -> None:
+def test_run_has_start_and_end_times() -> None:
     state = states([LINES[63]])[key("ce42fef2-e58b-4ae1-a7ae-74aa04c3fae5")]
     assert (int(state.end) - int(state.start)) == 3600 * 10**9

@@ -65,7 +65,7 @@ def states(source: Slurm, readings: list[Reading]) -> dict[str, State]:
 
 
 @pytest.mark.parametrize("source", [SOURCE, IN_UTC], ids=["zone unknown", "zone UTC"])
-def test_every_made_up_row_reaches_its_truth_in_any_order(source: Slurm) -> None:
+def test_synthetic_rows_reach_expected_states_in_any_order(source: Slurm) -> None:
     truth = {KEY + one["job_id"]: (one["expected"], one["reason"], one["elapsed_s"]) for one in TRUTH}
     assert len(truth) == 40
     for how, readings in delivery_orders(ROWS):
@@ -110,7 +110,7 @@ def test_a_job_that_became_eligible_late_was_created_when_it_was_submitted() -> 
         assert made.created == iso(one.value.split(b"|")[10].decode() + "Z")[0]
 
 
-def test_rows_stand_in_the_order_of_ids_and_neither_of_submits_nor_of_ends() -> None:
+def test_sample_rows_are_sorted_by_id_not_by_submit_or_end_time() -> None:
     events = events_of(map_record(IN_UTC, reading) for reading in ROWS)
     assert [one.job for one in events] == sorted(one.job for one in events)
     assert sum(int(a.created) > int(b.created) for a, b in pairwise(events)) == 1
@@ -176,11 +176,11 @@ def test_a_requeued_job_keeps_its_id_and_its_last_start_counts() -> None:
         ("CANCELLED+", "CANCELLED", "USER"),
     ],
 )
-def test_states_that_the_rows_lack(state: str, phase: str, reason: str) -> None:
+def test_states_absent_from_samples_map_to_phase_and_reason(state: str, phase: str, reason: str) -> None:
     assert (event(State=state).phase, event(State=state).reason) == (phase, reason)
 
 
-def test_an_unknown_state_is_kept_and_counted_and_an_ending_where_the_row_has_an_end() -> None:
+def test_unknown_state_is_counted_and_terminal_only_with_an_end_time() -> None:
     for end, phase in (("2024-03-01T09:00:00", "INCONCLUSIVE"), ("Unknown", "UNKNOWN"), ("", "UNKNOWN")):
         given = mapped(IN_UTC, State="DREAMING by 7", End=end)
         assert given.events[0].phase == phase
@@ -197,14 +197,14 @@ def test_steps_and_array_tasks_have_keys_of_their_own() -> None:
     assert mapped(JobID="4700_[3-9%2]", State="PENDING") == MappingResult(())
 
 
-def test_a_name_may_hold_a_bar_and_bytes_that_are_no_utf_8() -> None:
+def test_job_name_may_contain_pipes_and_invalid_utf_8() -> None:
     assert event(JobName="a|b|c").name == "a|b|c"
     (named,) = map_record(SOURCE, Reading(row().replace(b"mesh", "Größe".encode("latin-1")))).events
     assert named.name == "Gr\ufffd\ufffde"
     assert named.phase == "SUCCEEDED"
 
 
-def test_the_line_of_titles_names_the_columns(tmp_path: Path) -> None:
+def test_header_row_defines_the_columns(tmp_path: Path) -> None:
     path = tmp_path / "sacct.txt"
     path.write_text(
         "JobID|State|Cluster|Restarts|NodeList|Start|End|\n"
@@ -263,13 +263,13 @@ def test_a_message_of_a_job_that_never_ran_has_no_start() -> None:
     assert ran.start == ran.end
 
 
-def test_a_message_for_the_pending_rest_of_an_array_is_no_job() -> None:
+def test_message_for_pending_array_remainder_is_ignored() -> None:
     assert completion(state="CANCELLED", array_job_id=4711) == MappingResult(())
     (alone,) = completion(array_job_id=0, het_job_id=0, het_job_offset=4294967294).events
     assert alone.job == "default/slurm/hpc1/job/4711"
 
 
-def test_the_time_limit_is_in_seconds_whoever_tells_it() -> None:
+def test_time_limit_is_in_seconds_for_messages_and_rows() -> None:
     (one,) = completion(time_limit=7200).events
     assert one.metrics["limit_s"] == event(Timelimit="02:00:00").metrics["limit_s"] == "7200"
 
@@ -360,7 +360,7 @@ def test_a_cancelled_range_gives_a_cancelled_job_for_each_task(written, tasks, i
     assert any("SLURM_BITSTR_LEN" in word for word in found.unknown) != is_whole
 
 
-def test_a_huge_range_gives_a_limited_number_of_jobs_and_says_so() -> None:
+def test_huge_array_range_is_capped_and_reported() -> None:
     found = mapped(JobID="4700_[0-999999999]", State="CANCELLED")
     assert len(found.events) == 10_000
     assert "array tasks beyond the first 10,000 of one row" in found.unknown

@@ -42,9 +42,7 @@ def told(zone: str, *readings: Reading) -> State:
 
 @pytest.mark.parametrize("zone", ZONES)
 @pytest.mark.parametrize("old", ["PREEMPTED", "NODE_FAIL", "BOOT_FAIL", "REQUEUED", "COMPLETED", "DREAMING"])
-def test_a_job_that_waits_again_has_not_ended_though_it_was_submitted_in_the_second_of_its_end(
-    zone: str, old: str
-) -> None:
+def test_job_requeued_in_the_same_second_as_its_end_is_open(zone: str, old: str) -> None:
     taken_off = account(old, "08:00", "08:02", "08:40")
     assert told(zone, taken_off, account("PENDING", "08:40")).phase == "PENDING"
     assert told(zone, taken_off, account("PENDING", "08:40"), account("RUNNING", "08:40", "08:40")).phase == "RUNNING"
@@ -81,7 +79,7 @@ def test_rows_without_a_time_of_submission_are_ordered_by_their_own_times() -> N
     assert told("UTC", *rows).phase == "RUNNING"
 
 
-def test_a_message_without_a_state_says_that_the_job_runs() -> None:
+def test_message_without_state_means_running() -> None:
     start = message(**{"state": None, "@start": "2026-06-01T08:01:00", "job_name": "train"})
     state = told("", start)
     assert state.phase == "RUNNING"
@@ -108,7 +106,7 @@ def test_messages_are_read_however_they_are_laid_out(tmp_path: Path, form: str, 
     assert [one.events[0].job.rpartition("/")[2] for one in given] == ["1", "2", "3"]
 
 
-def test_a_message_that_is_cut_off_loses_no_neighbour(tmp_path: Path) -> None:
+def test_truncated_message_does_not_affect_other_messages(tmp_path: Path) -> None:
     good = '{"jobid":1,"state":"FAILED","@submit":"2026-06-01T08:00:00"}'
     (tmp_path / "jobs.json").write_text("\n".join((good, good[:30], good, good)))
     assert [one.code for one in map_records(Slurm(SourceSettings()), tmp_path / "jobs.json")] == [
@@ -119,7 +117,7 @@ def test_a_message_that_is_cut_off_loses_no_neighbour(tmp_path: Path) -> None:
     ]
 
 
-def test_what_a_plugin_says_in_utc_counts_before_rows_without_a_zone() -> None:
+def test_utc_plugin_message_takes_precedence_over_rows_without_zone() -> None:
     times = {"@start": "2026-06-01T08:01:00", "@end": "2026-06-01T08:05:00"}
     ended = message(state="COMPLETED", exit_code="0:0", **times)
     assert told("", ended, account("RUNNING", "16:00", "16:01")).phase == "SUCCEEDED"

@@ -55,18 +55,18 @@ def test_a_table_whose_last_column_is_the_state_ends_its_rows_with_a_bar(tmp_pat
     assert phases(found) == {"7": "SUCCEEDED", "8": "CANCELLED", "9": "FAILED"}
 
 
-def test_titles_with_blanks_and_lines_of_blanks_say_nothing(tmp_path: Path) -> None:
+def test_header_padding_and_blank_lines_are_ignored(tmp_path: Path) -> None:
     titles = "|".join(NAMES)
     text = table("|").replace(titles, titles.replace("|", " |")).replace("\n62|", "\n   \n62|")
     assert states(tmp_path, text) == states(tmp_path, table("|"))
 
 
-def test_titles_with_widths_or_in_other_letters_are_the_same_titles(tmp_path: Path) -> None:
+def test_column_headers_ignore_case_and_width_suffixes(tmp_path: Path) -> None:
     text = table("|").replace("JobID|JobName", "jobid%20|JOBNAME%-30")
     assert states(tmp_path, text) == states(tmp_path, table("|"))
 
 
-def test_a_second_table_in_the_same_file_has_titles_of_its_own(tmp_path: Path) -> None:
+def test_second_table_in_a_file_uses_its_own_header(tmp_path: Path) -> None:
     found = states(tmp_path, "JobID|State\n1|FAILED\nState,JobID\nCOMPLETED,2\n")
     assert phases(found) == {"1": "FAILED", "2": "SUCCEEDED"}
 
@@ -78,7 +78,7 @@ def test_a_table_saved_by_pandas_or_a_spreadsheet(tmp_path: Path) -> None:
     assert phases(states(tmp_path, quoted)) == {"1": "FAILED", "2": "SUCCEEDED"}
 
 
-def test_columns_of_fixed_width_with_words_that_are_cut(tmp_path: Path) -> None:
+def test_fixed_width_columns_with_truncated_states_are_parsed(tmp_path: Path) -> None:
     text = (
         "JobID           JobName  Partition      State ExitCode \n"
         "------------ ---------- ---------- ---------- -------- \n"
@@ -94,7 +94,7 @@ def test_columns_of_fixed_width_with_words_that_are_cut(tmp_path: Path) -> None:
     }
 
 
-def test_an_id_that_did_not_fit_into_its_column_is_refused_and_says_what_to_print(tmp_path: Path) -> None:
+def test_truncated_job_id_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "jobs").write_text("JobID             State\n------------ ----------\n12345678_12+  COMPLETED\n")
     assert [one.code for one in map_records(IN_UTC, tmp_path / "jobs")] == ["NO_ID"]
 
@@ -119,12 +119,12 @@ def test_a_text_with_the_separator_in_it_moves_no_other_cell(tmp_path: Path, nam
     assert state.metrics["exit_code"] == "0"
 
 
-def test_a_row_whose_cells_cannot_be_told_apart_is_refused_and_loses_no_neighbour(tmp_path: Path) -> None:
+def test_ambiguous_row_is_rejected_without_affecting_other_rows(tmp_path: Path) -> None:
     (tmp_path / "jobs").write_text("JobID|JobName|State|WorkDir\n1|a|b|?|c\n2|a|FAILED|/\n3|a|FAILED\n")
     assert [one.code for one in map_records(IN_UTC, tmp_path / "jobs")] == ["BAD_COLUMNS", "", "BAD_COLUMNS"]
 
 
-def test_rows_as_squeue_prints_them_with_a_format_of_ones_own(tmp_path: Path) -> None:
+def test_custom_format_squeue_rows_are_parsed(tmp_path: Path) -> None:
     found = states(
         tmp_path, "JOBID|NAME|ST|SUBMIT_TIME\n1|a|R|2026-06-01T10:00:00\n2|b|PD|2026-06-01T10:00:00\n3|c|F|N/A\n"
     )
@@ -143,7 +143,7 @@ def test_rows_as_squeue_prints_them_with_a_format_of_ones_own(tmp_path: Path) ->
         ("CA", "CANCELLED"),
     ],
 )
-def test_a_state_with_its_flags_cut_or_short(tmp_path: Path, state: str, phase: str) -> None:
+def test_flagged_truncated_and_abbreviated_states_map_to_phases(tmp_path: Path, state: str, phase: str) -> None:
     assert phases(states(tmp_path, f"JobID|State\n1|{state}\n")) == {"1": phase}
 
 

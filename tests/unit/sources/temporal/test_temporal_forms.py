@@ -81,14 +81,14 @@ FORMS: dict[str, object] = {
 
 
 @pytest.mark.parametrize("document", FORMS.values(), ids=FORMS)
-def test_every_form_of_a_history_is_known_and_gives_the_same_events(document: object) -> None:
+def test_every_history_format_is_detected_and_gives_the_same_events(document: object) -> None:
     assert mapped(document) == mapped({"events": history()})
     found = detect(json.dumps(document).encode(), (), build().values())
     assert found is not None
     assert found.name == "temporal"
 
 
-def test_the_events_know_what_event_1_says() -> None:
+def test_later_events_inherit_attributes_of_the_start_event() -> None:
     last = mapped({"events": history()})[-1]
     assert last.phase == "FAILED"
     assert last.reason == "TIMEOUT"
@@ -116,7 +116,7 @@ def test_events_of_several_runs_one_a_line_are_as_many_histories(tmp_path: Path)
     assert {one.events[-1].phase for one in given} == {"FAILED"}
 
 
-def test_one_event_alone_says_no_run(tmp_path: Path) -> None:
+def test_single_event_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "events").write_text(json.dumps(history()[1]))
     assert [one.code for one in map_records(SOURCE, tmp_path / "events")] == ["NO_START"]
     assert map_record(SOURCE, Reading(json.dumps(history()[0]).encode())).code == "NO_EVENTS"
@@ -133,7 +133,7 @@ CRON: dict[str, tuple[dict[str, Any], str, str]] = {
 
 @pytest.mark.parametrize("initiator", ["CronSchedule", "CONTINUE_AS_NEW_INITIATOR_CRON_SCHEDULE", "CRON_SCHEDULE", 3])
 @pytest.mark.parametrize(("attributes", "phase", "reason"), CRON.values(), ids=CRON)
-def test_a_cron_run_that_continued_as_new_ended_as_its_failure_says(
+def test_continued_cron_run_gets_its_phase_from_its_failure_field(
     initiator: object, attributes: dict[str, Any], phase: str, reason: str
 ) -> None:
     close = history("WorkflowExecutionContinuedAsNew", initiator=initiator, newExecutionRunId="r2", **attributes)
@@ -146,7 +146,7 @@ def test_a_cron_run_that_continued_as_new_ended_as_its_failure_says(
     ("initiator", "reason"),
     [("Workflow", ""), ("CONTINUE_AS_NEW_INITIATOR_WORKFLOW", ""), (None, ""), ("Retry", "RETRY"), (2, "RETRY")],
 )
-def test_a_run_that_goes_on_in_another_one_is_continued(initiator: object, reason: str) -> None:
+def test_continue_as_new_maps_to_continued(initiator: object, reason: str) -> None:
     close = history("WorkflowExecutionContinuedAsNew", initiator=initiator, newExecutionRunId="r2", failure=FAILED)
     last = mapped(close)[-1]
     assert last.phase == "CONTINUED"
@@ -163,7 +163,7 @@ def test_a_failure_that_is_tried_again_is_continued_in_every_spelling(close: str
     assert plain.phase == "FAILED"
 
 
-def test_no_other_events_are_lost_to_a_long_history() -> None:
+def test_long_history_is_read_to_its_last_event() -> None:
     timers = [{"eventId": n, "eventType": "TimerFired", "eventTime": "2026-12-20T02:00:02Z"} for n in range(4, 20_000)]
     long = [*history()[:3], *timers, history()[3] | {"eventId": "20000"}]
     assert mapped({"events": long})[-1].revision == "20000"

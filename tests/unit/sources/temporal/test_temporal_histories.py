@@ -38,7 +38,7 @@ def last(row: dict[str, str]) -> Event:
     return map_record(SOURCE, LINES[int(row["line"]) - 1]).events[-1]
 
 
-def test_every_made_run_ends_as_its_table_says_in_any_order() -> None:
+def test_synthetic_runs_reach_expected_states_in_any_order() -> None:
     truth = {key(row["run_id"]): row["expected"] for row in TRUTH if row["run_id"]}
     assert Counter(truth.values()) == {"SUCCEEDED": 10, "FAILED": 4, "ACTIVE": 3, "CANCELLED": 2, "CONTINUED": 2}
     for how, readings in delivery_orders(LINES):
@@ -64,11 +64,11 @@ def test_what_happened_within_a_run_is_counted_and_ends_nothing(row: dict[str, s
     assert not (event.start and event.end) or int(event.start) <= int(event.end)
 
 
-def test_a_history_without_a_run_id_is_refused_and_loses_no_other() -> None:
+def test_history_without_run_id_is_rejected_without_affecting_others() -> None:
     assert [map_record(SOURCE, reading).code for reading in LINES] == ["", "NO_ID", *[""] * (len(LINES) - 2)]
 
 
-def test_a_history_that_stops_anywhere_stands_as_of_its_last_event() -> None:
+def test_truncated_history_has_the_phase_of_its_last_event() -> None:
     asked = json.loads(LINES[9].value)["events"]
     phases = [mapped(asked[:end]).events[-1].phase for end in range(1, len(asked) + 1)]
     assert phases == ["RUNNING"] * 4 + ["CANCELLING"] * 4 + ["SUCCEEDED"]
@@ -81,7 +81,7 @@ def test_a_page_from_the_middle_and_two_events_of_one_number_are_refused() -> No
     assert mapped([*PLAIN, PLAIN[3] | {"eventType": "TimerFired"}]).code == "BAD_FIELD"
 
 
-def test_a_type_that_nobody_knows_is_counted_and_ends_nothing() -> None:
+def test_unknown_event_type_is_counted_and_not_terminal() -> None:
     given = mapped([*PLAIN[:5], {"eventId": "6", "eventType": "EVENT_TYPE_WORKFLOW_EXECUTION_EVAPORATED"}])
     assert given.unknown == ("event:WorkflowExecutionEvaporated",)
     assert given.events[-1].phase == "RUNNING"

@@ -44,7 +44,7 @@ def named(folder: DrillFolder, key: str = SIGNER.key) -> list[str]:
     return [row["what"] for row in document["differences"]]
 
 
-def test_a_right_report_is_accepted(whole: tuple[DrillFolder, dict[str, Any]]) -> None:
+def test_valid_report_is_accepted(whole: tuple[DrillFolder, dict[str, Any]]) -> None:
     folder, report = whole
     schema = json.loads((ROOT / "schemas" / "drill-report.json").read_text("utf-8"))
     assert [str(fault) for fault in jsonschema_rs.validator_for(schema).iter_errors(report)] == []
@@ -72,7 +72,7 @@ def other(value: Any) -> Any:
     return value + "x" if isinstance(value, str) else (value or 0) + 1
 
 
-def test_each_changed_figure_is_named_with_both_values(
+def test_each_changed_metric_is_reported_with_both_values(
     whole: tuple[DrillFolder, dict[str, Any]], mine: DrillFolder
 ) -> None:
     """One of each kind is changed by somebody who has the private key, so only the raw records can tell."""
@@ -95,9 +95,7 @@ def test_each_changed_figure_is_named_with_both_values(
         assert differences == [{"what": text_of(path), "said": other(found), "found": found}]
 
 
-def test_whole_rows_that_are_missing_or_too_many_are_named(
-    whole: tuple[DrillFolder, dict[str, Any]], mine: DrillFolder
-) -> None:
+def test_missing_and_extra_rows_are_reported(whole: tuple[DrillFolder, dict[str, Any]], mine: DrillFolder) -> None:
     report = deepcopy(whole[1])
     last = report["takeovers"].pop()
     mine.sign(report)
@@ -108,7 +106,7 @@ def test_whole_rows_that_are_missing_or_too_many_are_named(
     assert named(mine) == ["seconds.mars"]
 
 
-def test_a_goal_that_every_drill_has_can_be_neither_lowered_nor_left_out(
+def test_mandatory_goal_cannot_be_lowered_or_omitted(
     whole: tuple[DrillFolder, dict[str, Any]], mine: DrillFolder
 ) -> None:
     report = deepcopy(whole[1])
@@ -121,9 +119,7 @@ def test_a_goal_that_every_drill_has_can_be_neither_lowered_nor_left_out(
     assert "goals[7]" in named(mine)
 
 
-def test_a_report_cannot_say_of_itself_what_its_journal_does_not(
-    whole: tuple[DrillFolder, dict[str, Any]], mine: DrillFolder
-) -> None:
+def test_report_metadata_must_match_its_journal(whole: tuple[DrillFolder, dict[str, Any]], mine: DrillFolder) -> None:
     """Of the real namespace fewer goals are asked for, and records may begin later."""
     for name, value in (("real", True), ("since", {"dr": [40]})):
         report = deepcopy(whole[1])
@@ -132,7 +128,7 @@ def test_a_report_cannot_say_of_itself_what_its_journal_does_not(
         assert named(mine)[0].startswith(f"ground.{name}")
 
 
-def test_one_changed_byte_of_any_raw_file_is_named_by_its_file(mine: DrillFolder) -> None:
+def test_changed_byte_in_any_raw_file_is_reported_with_the_file_name(mine: DrillFolder) -> None:
     names = sorted(path.relative_to(mine.path).as_posix() for path in mine.path.glob("raw/**/*.*") if path.is_file())
     assert len(names) == 11
     for name in names:
@@ -144,7 +140,7 @@ def test_one_changed_byte_of_any_raw_file_is_named_by_its_file(mine: DrillFolder
     assert named(mine) == []
 
 
-def test_missing_and_extra_files_are_named(mine: DrillFolder) -> None:
+def test_missing_and_extra_files_are_reported(mine: DrillFolder) -> None:
     gone = mine.path / "raw/dr/log.ndjson.gz"
     extra = mine.path / "raw/dr/log.g7.ndjson.gz"
     gone.rename(extra)
@@ -156,7 +152,7 @@ def test_missing_and_extra_files_are_named(mine: DrillFolder) -> None:
     assert second["said"] == first["found"]
 
 
-def test_a_wrong_key_is_named_and_so_is_a_signature_that_is_not_of_this_report(mine: DrillFolder) -> None:
+def test_wrong_key_and_mismatched_signature_are_reported(mine: DrillFolder) -> None:
     assert named(mine, OTHER.key) == ["signature"]
     report = mine.path / "report.json"
     signature = mine.path / "report.json.sig"
@@ -173,7 +169,7 @@ def test_a_wrong_key_is_named_and_so_is_a_signature_that_is_not_of_this_report(m
     assert named(mine) == ["signature"]
 
 
-def test_a_name_that_stands_twice_is_seen(mine: DrillFolder) -> None:
+def test_duplicate_json_key_is_detected(mine: DrillFolder) -> None:
     """Readers differ in which of them they believe."""
     report = mine.path / "report.json"
     packed = report.read_bytes().replace(b'"lost":0', b'"lost":9,"lost":0')

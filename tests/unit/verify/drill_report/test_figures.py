@@ -39,7 +39,7 @@ def change(drill: DrillFolder, name: str, edit: Callable[[Rows], object]) -> Non
     drill.rows(name, rows)
 
 
-def test_a_source_record_that_nobody_took_is_lost(drill: DrillFolder) -> None:
+def test_uningested_source_record_counts_as_lost(drill: DrillFolder) -> None:
     at = START_MS + 100
     change(drill, "primary/raw.a.ndjson.gz", lambda rows: rows.append([0, EVENTS, at, None, "{}", []]))
     found = figures(drill)
@@ -49,7 +49,7 @@ def test_a_source_record_that_nobody_took_is_lost(drill: DrillFolder) -> None:
     assert [row["unread"] for row in found["takeovers"]] == [2, 0], "it was there when the other site took over"
 
 
-def test_jobs_that_are_not_as_they_must_be_are_named(drill: DrillFolder) -> None:
+def test_jobs_with_unexpected_states_are_listed(drill: DrillFolder) -> None:
     def edit(rows: Rows) -> None:
         rows[3][1:] = ["FAILED", "VIOLATED"]
         rows[4][1:] = ["", ""]
@@ -76,7 +76,7 @@ def test_a_log_that_does_not_follow_from_its_input_is_not_equal(drill: DrillFold
     assert (found["equal"], found["wrong"], found["verdict"]) == (False, 0, "missed")
 
 
-def test_an_other_site_that_went_its_own_way_is_not_equal_but_for_an_archive(drill: DrillFolder) -> None:
+def test_diverged_site_is_not_equal_unless_it_is_an_archive(drill: DrillFolder) -> None:
     """Without its second generation, the newest log at `primary` is the fork that it was left with."""
     for name in ("input.g2", "log.g2"):
         (drill.path / f"raw/primary/{name}.ndjson.gz").unlink()
@@ -91,7 +91,7 @@ def test_an_other_site_that_went_its_own_way_is_not_equal_but_for_an_archive(dri
     assert (found["takeovers"][0]["kind"], found["equal"]) == ("planned", False)
 
 
-def test_a_site_that_is_gone_leaves_figures_open(drill: DrillFolder) -> None:
+def test_missing_site_leaves_dependent_metrics_unknown(drill: DrillFolder) -> None:
     for path in (drill.path / "raw/dr").iterdir():
         path.unlink()
     found = figures(drill, missed=10, fault_ms=10)
@@ -116,7 +116,7 @@ def test_a_site_that_is_gone_leaves_figures_open(drill: DrillFolder) -> None:
     assert goals["fault_ms"] == (100, False)  # of the only takeover that had a fault before it
 
 
-def test_of_a_drill_that_broke_off_early_the_journal_is_enough(tmp_path: Path) -> None:
+def test_aborted_drill_is_evaluated_from_its_journal_alone(tmp_path: Path) -> None:
     drill = DrillFolder(tmp_path)
     around = {"do": "around", "site": "dr", "seen": 1}
     drill.journal(
@@ -138,7 +138,7 @@ def test_of_a_drill_that_broke_off_early_the_journal_is_enough(tmp_path: Path) -
     assert [row["met"] for row in found["goals"]] == [False] * 7
 
 
-def test_a_job_with_two_outcomes_is_doubled_and_one_that_is_amended_is_not() -> None:
+def test_two_outcomes_count_as_duplicate_but_an_amendment_does_not() -> None:
     jobs = Jobs()
     for kind, job in (("delta", "a"), ("outcome", "a"), ("outcome", "b"), ("amendment", "b"), ("outcome", "a")):
         jobs.take(json.dumps({"job": job, "kind": kind, "outcome": "SATISFIED", "phase": "SUCCEEDED"}).encode())

@@ -43,7 +43,7 @@ def refused(path: Path, error: type[FinalityError], says: str, key: str = SIGNER
     assert "\n" not in str(refusal.value)
 
 
-def test_what_is_no_report_is_refused(mine: DrillFolder, tmp_path: Path) -> None:
+def test_invalid_report_folder_is_rejected(mine: DrillFolder, tmp_path: Path) -> None:
     refused(tmp_path / "nowhere", UsageError, "is not a folder")
     refused(tmp_path, UsageError, "has no report.json")
     refused(mine.path, UsageError, "64 lower-case hex digits", key="key.pub")
@@ -57,13 +57,13 @@ def test_what_is_no_report_is_refused(mine: DrillFolder, tmp_path: Path) -> None
         (sound.replace(b'"lost":0,', b""), "'lost'"),
         (sound.replace(b'"lost":0,', b'"lost":0,"more":1,'), "'more'"),
         (sound.replace(b'"wanted":5', b'"wanted":"5"'), "'goals'"),
-        (b" " * (read_report_folder.MOST_OF_REPORT + 1), "is larger than"),
+        (b" " * (read_report_folder.MAX_REPORT_BYTES + 1), "is larger than"),
     ):
         report.write_bytes(packed)
         refused(mine.path, UsageError, says)
 
 
-def test_without_raw_records_the_answer_is_no(mine: DrillFolder) -> None:
+def test_verification_fails_without_raw_records(mine: DrillFolder) -> None:
     raw = mine.path / "raw"
     raw.rename(mine.path / "other")
     refused(mine.path, Failed, "raw is missing")
@@ -99,14 +99,16 @@ def test_without_raw_records_the_answer_is_no(mine: DrillFolder) -> None:
         ),
     ],
 )
-def test_signed_records_that_are_none_have_their_line(mine: DrillFolder, name: str, text: str, says: str) -> None:
+def test_malformed_signed_records_are_reported_with_line_number(
+    mine: DrillFolder, name: str, text: str, says: str
+) -> None:
     packed = text.encode()
     (mine.path / name).write_bytes(gzip.compress(packed) if name.endswith(".gz") else packed)
     mine.sign_again()
     refused(mine.path, Failed, says)
 
 
-def test_a_file_that_ends_within_its_packing_is_named(mine: DrillFolder) -> None:
+def test_truncated_gzip_file_is_reported(mine: DrillFolder) -> None:
     path = mine.path / LOG
     path.write_bytes(path.read_bytes()[:-20])
     mine.sign_again()
@@ -116,25 +118,25 @@ def test_a_file_that_ends_within_its_packing_is_named(mine: DrillFolder) -> None
 def test_a_small_file_that_unpacks_to_a_huge_one_is_refused(mine: DrillFolder, monkeypatch: pytest.MonkeyPatch) -> None:
     path = mine.path / LOG
     sound = path.read_bytes()
-    path.write_bytes(gzip.compress(b" " * (read_report_folder.MOST_OF_LINE + 5)))
+    path.write_bytes(gzip.compress(b" " * (read_report_folder.MAX_LINE_BYTES + 5)))
     assert path.stat().st_size < 20_000
     mine.sign_again()
-    refused(mine.path, UsageError, f"line 1: is longer than the limit of {read_report_folder.MOST_OF_LINE} bytes")
+    refused(mine.path, UsageError, f"line 1: is longer than the limit of {read_report_folder.MAX_LINE_BYTES} bytes")
     path.write_bytes(sound)
     mine.sign_again()
     assert check_report(mine.path, SIGNER.key)["ok"]
-    for limit in ("MOST_LINES", "MOST_BYTES"):
+    for limit in ("MAX_LINES", "MAX_BYTES"):
         with monkeypatch.context() as patched:
             patched.setattr(read_report_folder, limit, 50)
             refused(mine.path, UsageError, "the raw files exceed the limit of")
     with monkeypatch.context() as patched:
-        patched.setattr(read_site_logs, "MOST_DIGESTED", 30)  # of 4, 8, 12 and 16 records
+        patched.setattr(read_site_logs, "MAX_DIGESTED", 30)  # of 4, 8, 12 and 16 records
         refused(
             mine.path,
             UsageError,
             "the input of primary, generation 2 requests digests of more than the limit of 30 items",
         )
-    monkeypatch.setattr(read_report_folder, "MOST_FILES", 5)
+    monkeypatch.setattr(read_report_folder, "MAX_FILES", 5)
     refused(mine.path, UsageError, "has more than the limit of 5 files")
 
 
@@ -156,7 +158,7 @@ def test_links_and_pipes_are_named_and_never_opened(mine: DrillFolder, tmp_path:
     refused(mine.path, UsageError, "is a link")
 
 
-def test_a_name_in_the_report_opens_nothing(mine: DrillFolder, tmp_path: Path) -> None:
+def test_path_listed_in_the_report_is_never_opened(mine: DrillFolder, tmp_path: Path) -> None:
     """Files are those that lie in the folder; one that is only named is missing, wherever its name leads."""
     (tmp_path / "secret").write_text("x")
     report = mine.sign({**_report(mine), "files": {**_report(mine)["files"], "../secret": "0" * 64}})

@@ -8,7 +8,7 @@ import { hasSeveralTenants } from './shared/tenants.js'
 import { count, plural, time } from './shared/words.js'
 
 const PAGE = 50
-const MOST = 2000
+const MAX_ENTRIES = 2000
 const FRESH = 60_000 // milliseconds. The server reads the whole trail for each request.
 const KINDS = ['acknowledgement', 'alert-closing', 'approval', 'contract', 'excuse', 'gap', 'interface', 'job-closing', 'pause', 'policy', 'quarantine',
   'receiver-test', 'redaction', 'replay', 'rerun', 'rollout', 'series', 'silence', 'source', 'summary']
@@ -33,7 +33,7 @@ const PHRASES = {
 
 const asked = new URLSearchParams(location.search)
 const filters = Object.fromEntries(['name', 'by', 'kind', 'tenant', 'since'].map((name) => [name, asked.get(name) ?? '']))
-const limit = Math.min(Math.max(Number.parseInt(asked.get('limit'), 10) || PAGE, 1), MOST)
+const limit = Math.min(Math.max(Number.parseInt(asked.get('limit'), 10) || PAGE, 1), MAX_ENTRIES)
 
 function subject({ kind, action, tenant, name }) {
   const isJob = ABOUT_JOBS.includes(kind) && name.includes('/')
@@ -70,7 +70,7 @@ function listPart({ changes, total }) {
     const text = Object.values(filters).some(Boolean) ? 'No change matches this filter.' : 'No change has been recorded yet.'
     return element('div', { class: 'empty card' }, element('p', {}, element('strong', {}, text)))
   }
-  const further = limit < MOST ? element('a', { href: `/audit${query({ ...filters, limit: Math.min(limit * 4, MOST) })}` }, 'Show older changes')
+  const further = limit < MAX_ENTRIES ? element('a', { href: `/audit${query({ ...filters, limit: Math.min(limit * 4, MAX_ENTRIES) })}` }, 'Show older changes')
     : ['To see older changes, narrow the filter or run ', element('code', {}, 'finality audit'), '.']
   return [
     table(`${total > limit ? `The latest ${count(limit)} of ` : ''}${plural(total, 'change')}`, ['Change', 'User', ...(hasSeveralTenants() ? ['Tenant'] : []), '#Time'], changes.map(changeRow), 'cards audit'),

@@ -7,7 +7,7 @@ import { count, plural, time, unmet } from './shared/words.js'
 
 const DAYS = 30
 const SHOWN = 100 // changed runs
-const PATIENCE = 90_000 // milliseconds; the API gives up earlier
+const TIMEOUT_MS = 90_000 // milliseconds; the API gives up earlier
 const OUTCOMES = { SATISFIED: 'Succeeded', VIOLATED: 'Failed or missed', EXPIRED: 'Timed out', UNPROVEN: 'Result unknown', CANCELLED: 'Cancelled', OPEN: 'Open', NONE: 'Not expected' }
 const template = (tenant) => `apiVersion: finality.dev/v1alpha1
 kind: StatefulJob  # Every contract has this kind.
@@ -110,7 +110,7 @@ export function contractEditor(done) {
     if (found.some((one) => !one.ok)) return say('The contract has errors. Correct them, and check it again.')
     if (found.length !== 1) return say('The editor takes one contract at a time.')
     say(`Evaluating the runs of the last ${DAYS} days…`)
-    show(faults, previewOf(await ask('/contracts/dry-run', { method: 'POST', body: { contract: text, history: `${DAYS}d` }, patience: PATIENCE })))
+    show(faults, previewOf(await ask('/contracts/dry-run', { method: 'POST', body: { contract: text, history: `${DAYS}d` }, timeoutMs: TIMEOUT_MS })))
     const { contracts: [old] } = await ask(`/contracts/search${query({ tenant: found[0].tenant, name: found[0].name })}`)
     if (area.value !== text) return say('The text has changed since this preview. Preview it again.')
     apply.hidden = !isOperator(session)

@@ -75,7 +75,7 @@ async function verify() {
   checked = { runs: true }
   page.redraw()
   try {
-    checked = await ask(`${path}/verify`, { method: 'POST', patience: 0 })
+    checked = await ask(`${path}/verify`, { method: 'POST', timeoutMs: 0 })
   } catch (error) {
     if (!(error instanceof Refused)) throw error
     checked = { refused: error }

@@ -22,7 +22,7 @@ import { forgetTerms, loadTerms } from './shared/terms.js'
 import { minute, percent, plural, relative, seconds, zoneName } from './shared/words.js'
 
 const CHARTED = 60 // runs
-const MOST_RUNS = 500 // for the grid of members
+const MAX_RUNS = 500 // for the grid of members
 const LISTED = 15
 const METRICS = 8 // charts
 const UNCHARTED = /_at$|^finality\.|^exit_code$/ // Points in time and codes make no useful chart.
@@ -121,7 +121,7 @@ const runsPath = (limit) => `/jobs${query({ tenant, series: name, order: 'time',
 /** The grid of a series with many members needs more runs than the charts do. */
 async function enoughRuns({ members }, { jobs, next }) {
   const names = new Set(jobs.map(placesAmong(members, jobs).memberOf))
-  const wanted = Math.min(COLUMNS * Math.max(members.length, names.size), MOST_RUNS)
+  const wanted = Math.min(COLUMNS * Math.max(members.length, names.size), MAX_RUNS)
   return next && wanted > jobs.length ? (await ask(runsPath(wanted))).jobs : jobs
 }
 

@@ -11,7 +11,7 @@ import { count, minute, plural, relative } from './shared/words.js'
 
 const ROLES = { reader: 'views runs', producer: 'only sends events', operator: 'also makes changes', admin: 'also manages tokens' }
 const LIFETIMES = [1, 7, 30, 90, 365] // days
-const TEST_PATIENCE = 60_000
+const TEST_TIMEOUT_MS = 60_000
 
 const place = (...parts) => element('span', { class: 'place' }, parts)
 const empty = (...parts) => element('p', { class: 'card' }, parts)
@@ -123,7 +123,7 @@ function revoke(pressed) {
 
 const test = (pressed) => dialog(['Test ', users(dataOf(pressed)), '?'],
   element('p', {}, 'Finality sends an alert that is marked as a test, and then resolves it. This can page the person on call.'), 'Send test', async () => {
-    const { answers } = await ask('/receivers/test', { method: 'POST', body: { receiver: dataOf(pressed) }, patience: TEST_PATIENCE })
+    const { answers } = await ask('/receivers/test', { method: 'POST', body: { receiver: dataOf(pressed) }, timeoutMs: TEST_TIMEOUT_MS })
     const failed = answers.find((answer) => !answer.is_taken)
     if (!failed) return
     page.reload()

@@ -21,7 +21,7 @@ __all__ = ["MAX_SOURCES", "date_of_event", "forget_by_log_time", "forget_by_sour
 MAX_SOURCES = 10_000
 _SOURCE_MEMORIES = 12  # an unused horizon lasts about as long as the certified log does by default
 _DAY = 86_400_000_000_000  # covers a source that writes local time as UTC
-_MOST_KEPT = 1_000  # the most tombstones of earlier versions that one digest skips
+_MAX_KEPT = 1_000  # the most tombstones of earlier versions that one digest skips
 
 
 def date_of_event(event: Event) -> int:
@@ -76,7 +76,7 @@ def forget_by_log_time(state: State) -> None:
                 break
             if date == NO_TIME or date >= old_before:
                 kept += 1
-                if kept == _MOST_KEPT:
+                if kept == _MAX_KEPT:
                     break
                 continue
         gone.append(key)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 
 __all__ = ["TenantLimits", "share_of"]
 
@@ -57,10 +57,10 @@ class TenantLimits:
         """This partition's share of a tenant's limit, or 0 if the tenant has none."""
         return share_of(self.limits.get(tenant, 0), self._partitions)
 
-    def figures(self, partition: int) -> list[Figure]:
+    def metrics(self, partition: int) -> list[MetricSample]:
         """The metrics of the tenants that have a limit. Another thread may call this."""
         return [
-            Figure(name, value, (str(partition), tenant))
+            MetricSample(name, value, (str(partition), tenant))
             for tenant, count in self.open.copy().items()
             for name, value in (
                 ("finality_tenant_jobs_open", count),

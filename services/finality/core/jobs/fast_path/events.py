@@ -44,7 +44,7 @@ from finality.core.jobs.timers import DEADLINE
 
 __all__ = ["UsualEvents"]
 
-_MOST_GROUPS = 10_000
+_MAX_GROUPS = 10_000
 _RANKS = {phase: phase_rank(phase) for phase in PHASES}
 
 
@@ -288,7 +288,7 @@ class UsualEvents:
         chosen: Contract | None = None
         if not any(row.labels or row.names or row.series for row in self._state.latest.get(tenant, {}).values()):
             chosen = self._rules.contract_of(key, "", {})
-        if len(self._groups) >= _MOST_GROUPS:
+        if len(self._groups) >= _MAX_GROUPS:
             self._groups.clear()
         group = self._groups[prefix] = _Group(prefix.rpartition("/")[0], chosen)
         return group

@@ -29,7 +29,7 @@ __all__ = ["airflow"]
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _MS = timedelta(milliseconds=1)
-_MOST_DAGS = 8
+_MAX_DAGS = 8
 _Run = dict[str, Any]
 
 
@@ -37,7 +37,8 @@ class _Dag:
     """A client for the Airflow REST endpoints of one DAG."""
 
     def __init__(self, target: Airflow, means: ExecutionContext, name: str) -> None:
-        self.name, self._http = name, means.http()
+        self.name = name
+        self._http = means.http()
         base = target.url.rstrip("/")
         self._place = f"{base}/api/v2/dags/{quote(name, safe='')}"
         self._headers = means.bearer(target.token)
@@ -131,7 +132,8 @@ def _logical_date(dag: _Dag, means: ExecutionContext) -> str | None:
 
 def _clear(clear: AirflowClear, dag: _Dag, means: ExecutionContext) -> str:
     run = _run_to_clear(clear, dag, means)
-    name, state = run["dag_run_id"], run.get("state")
+    name = run["dag_run_id"]
+    state = run.get("state")
     resets_run = means.order.describes_job
     body = {"dry_run": False, "dag_run_id": name, "only_failed": True, "reset_dag_runs": resets_run}
     if clear.tasks:
@@ -159,13 +161,16 @@ def _run_to_clear(clear: AirflowClear, dag: _Dag, means: ExecutionContext) -> _R
     If neither identifies one, return the newest failed run.
     """
     if clear.run:
-        run, wanted = dag.run(means.text(clear.run)), f"run {means.text(clear.run)}"
+        run = dag.run(means.text(clear.run))
+        wanted = f"run {means.text(clear.run)}"
     elif moment := _missed_slot(means) or _run_date(means):
-        run, wanted = dag.run_at(moment, "logical_date", "run_after"), f"run at {moment.isoformat()}"
+        run = dag.run_at(moment, "logical_date", "run_after")
+        wanted = f"run at {moment.isoformat()}"
     elif means.is_again:
         raise InDoubt("the newest failed run may have been cleared, and may now be another run")
     else:
-        run, wanted = next(iter(dag.runs(state="failed", order_by="-run_after", limit="1")), None), "failed run"
+        run = next(iter(dag.runs(state="failed", order_by="-run_after", limit="1")), None)
+        wanted = "failed run"
     if run is None:
         raise Refused(f"{dag.name} has no {wanted}")
     return run
@@ -178,7 +183,7 @@ def _own_dags(means: ExecutionContext) -> list[str]:
     """
     parts = means.order.name.split(".") if means.values["kind"] == "run" else []
     names = [".".join(parts[first:]) for first in range(1, len(parts))]
-    return [name for name in names if re.fullmatch(r"\w[\w.-]*", name)][:_MOST_DAGS]
+    return [name for name in names if re.fullmatch(r"\w[\w.-]*", name)][:_MAX_DAGS]
 
 
 def _missed_slot(means: ExecutionContext) -> datetime | None:

@@ -20,8 +20,10 @@ _MOVED = (301, 302, 307, 308)
 
 def argo(target: Argo, means: ExecutionContext) -> str:
     """Retry a workflow that failed."""
-    http, headers = means.http(), means.bearer(target.token)
-    name, space = means.part(target.retry), means.part(target.namespace)
+    http = means.http()
+    headers = means.bearer(target.token)
+    name = means.part(target.retry)
+    space = means.part(target.namespace)
     place = f"{target.url.rstrip('/')}/api/v1/workflows/{space}/{name}"
     found = http.ask("GET", f"{place}?fields=status.phase,status.startedAt", headers)  # All nodes can be megabytes.
     status = found.object_with("Argo", "status")["status"]
@@ -38,7 +40,8 @@ def argo(target: Argo, means: ExecutionContext) -> str:
 
 def github(target: GitHub, means: ExecutionContext) -> str:
     """Run the failed jobs of a run again."""
-    http, headers = means.http(), {**_GITHUB, **means.bearer(target.token)}
+    http = means.http()
+    headers = {**_GITHUB, **means.bearer(target.token)}
     base = target.url.rstrip("/")
     place = f"{base}/repos/{target.repository}/actions/runs/{means.part(target.rerun)}"
     found = http.ask("GET", place, headers, accepted=_MOVED)

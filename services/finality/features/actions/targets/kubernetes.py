@@ -34,7 +34,8 @@ _NOT_COPIED = ("batch.kubernetes.io/", "kubectl.kubernetes.io/", "argocd.argopro
 
 def kubernetes(target: Kubernetes, means: ExecutionContext) -> str:
     """Execute a Kubernetes action, and return a summary of the response."""
-    host, port = os.environ.get("KUBERNETES_SERVICE_HOST", ""), os.environ.get("KUBERNETES_SERVICE_PORT", "443")
+    host = os.environ.get("KUBERNETES_SERVICE_HOST", "")
+    port = os.environ.get("KUBERNETES_SERVICE_PORT", "443")
     host = f"[{host}]" if ":" in host else host
     base = (target.url or (f"https://{host}:{port}" if host else "")).rstrip("/")
     if not base:
@@ -79,7 +80,8 @@ def _write(http: Http, method: str, place: str, headers: Mapping[str, str], body
 
 def _copy_of(answer: Answer, means: ExecutionContext) -> dict[str, Any]:
     """Return a Job's manifest without its owner, status and selector. Placeholders in it are not substituted."""
-    job, uid = answer.object_with("Kubernetes", "metadata", "spec"), means.values["id"]
+    job = answer.object_with("Kubernetes", "metadata", "spec")
+    uid = means.values["id"]
     if _UID.fullmatch(uid) and _part(job, "metadata").get("uid") != uid:
         raise Refused(f"the Job {means.order.name} has been replaced by another Job of that name")
     notes = _part(job, "metadata", "annotations")
@@ -95,7 +97,8 @@ def _new_job(manifest: dict[str, Any], means: ExecutionContext) -> dict[str, Any
     """Prepare a Job manifest for creation: set its name and rerun label, and remove server-generated fields."""
     job = {"apiVersion": "batch/v1", "kind": "Job", **manifest}
     job.pop("status", None)
-    metadata, spec = _part(job, "metadata"), _part(job, "spec")
+    metadata = _part(job, "metadata")
+    spec = _part(job, "spec")
     for name in _SERVER_FIELDS:
         metadata.pop(name, None)
     metadata["name"] = means.mark

@@ -12,7 +12,8 @@ __all__ = ["plugin"]
 
 def plugin(target: PluginCall, means: ExecutionContext) -> str:
     """Call the plugin. If it raises, crashes or hangs, the request may have had its effect."""
-    order, arguments = means.order, means.tree(target.arguments)
+    order = means.order
+    arguments = means.tree(target.arguments)
     means.told.append(f"plugin {target.name} {arguments}")
     if means.is_rehearsal:
         return "not run"

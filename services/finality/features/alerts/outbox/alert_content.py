@@ -101,7 +101,8 @@ def _described(
     shown = [miss for miss in runs if not message.open or _counts(miss) or is_new(miss)] or runs
     counted = {miss.key: 1 + miss.replaced for miss in _one_per_run(shown)}
     shown = [miss for miss in shown if miss.key in counted or is_new(miss)]  # A message names each job that is news.
-    digest, has_news = _digest(shown, _without_budgets(misses), is_new), any(map(is_new, own))
+    digest = _digest(shown, _without_budgets(misses), is_new)
+    has_news = any(map(is_new, own))
     profile = combined([miss.profile for miss in runs])
     budgets = {miss.contract: miss.run.text for miss in own if miss.cause == "BUDGET"}
     named_budgets = tuple(sorted(budgets))[:NAMED_SERIES]
@@ -202,7 +203,8 @@ def _digest(shown: list[Miss], everything: list[Miss], is_new: Callable[[Miss], 
         return not is_new(miss), bool(miss.why), roots[miss.incident] is not miss, *worst
 
     roots = _roots(everything)
-    ordered, leading = sorted(shown, key=order), dict[object, Miss]()
+    ordered = sorted(shown, key=order)
+    leading = dict[object, Miss]()
     for miss in ordered:
         leading.setdefault(miss.owner, miss)
     chosen = [*list(leading.values())[:WORST], *ordered[:WORST]]

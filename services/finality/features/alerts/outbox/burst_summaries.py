@@ -14,7 +14,7 @@ from finality.features.series.profile import combined
 
 __all__ = ["Bursts", "drop_ended_members"]
 
-_MOST = 10
+_MAX_SINGLE = 10
 _WINDOW_MS = 60_000
 _MAX_MEMBERS = 10_000  # A summary must fit into one Kafka record.
 
@@ -29,7 +29,7 @@ class Bursts:
 
     def opened(self, ident: str, alert: StoredAlert) -> None:
         """Count a newly opened series alert towards its tenant's burst threshold."""
-        self._times.setdefault(alert.tenant, deque(maxlen=_MOST + 1)).append(alert.opened)
+        self._times.setdefault(alert.tenant, deque(maxlen=_MAX_SINGLE + 1)).append(alert.opened)
         self._loose.setdefault(alert.tenant, {})[ident] = alert.opened
 
     def absorb(
@@ -40,7 +40,7 @@ class Bursts:
         for tenant, loose in list(self._loose.items()):
             recent = {ident: at for ident, at in loose.items() if now - at <= _WINDOW_MS and ident in alerts}
             times = self._times[tenant]
-            if recent and (len(times) <= _MOST or now - times[0] > _WINDOW_MS):
+            if recent and (len(times) <= _MAX_SINGLE or now - times[0] > _WINDOW_MS):
                 self._loose[tenant] = recent
                 continue
             del self._loose[tenant]

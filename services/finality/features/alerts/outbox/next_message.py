@@ -18,7 +18,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from finality.features.alerts.alert_state import DeliveryState, StoredAlert
-from finality.features.alerts.receivers.interface import Rhythm
+from finality.features.alerts.receivers.interface import SendPolicy
 
 __all__ = [
     "GATHER_MS",
@@ -86,7 +86,7 @@ def next_message(
     alert: StoredAlert,
     told: DeliveryState | None,
     backlog: Backlog,
-    rhythm: Rhythm,
+    send_policy: SendPolicy,
     now: int,
     renewed: int,
     is_acknowledged: bool,
@@ -97,25 +97,29 @@ def next_message(
     is_due = backlog.due is not None and backlog.due <= now
     if told is not None and told.how == "doubtful":
         if alert.is_open and not told.open and (backlog.due is not None or backlog.is_silenced):
-            return _opening(alert, backlog, rhythm, now) if is_due else None  # The ending is no longer true.
+            return _opening(alert, backlog, send_policy, now) if is_due else None  # The ending is no longer true.
         if told.open and _is_past_condition(alert):  # Its opening would name no run, so only its ending is sent.
             return None if alert.is_open else replace(_ending(alert, told, backlog, now), is_late=not told.reminders)
-        if told.open and not alert.is_open and (backlog.is_silenced or rhythm.is_human):
+        if told.open and not alert.is_open and (backlog.is_silenced or send_policy.is_human):
             return replace(_ending(alert, told, backlog, now), is_late=not told.reminders)
         if told.open and alert.is_open and told.updates[-1:] == (told.at,) and backlog.first > told.covers:
             # A silence has taken the misses out of this update, so a repeat would have no news.
-            return _while_open(alert, told, backlog._replace(due=now), rhythm, now, is_acknowledged)
+            return _while_open(alert, told, backlog._replace(due=now), send_policy, now, is_acknowledged)
         is_late = told.is_late or (told.open and not alert.is_open and not told.reminders)
-        covers = max(told.covers, backlog.covers) if rhythm.shows_repeats else told.covers
+        covers = max(told.covers, backlog.covers) if send_policy.shows_repeats else told.covers
         repeat = replace(told, how="taken", at=now, is_late=is_late, covers=covers)
         return None if told.open and backlog.is_silenced else repeat
     if told is None or not told.open:
-        return _opening(alert, backlog, rhythm, now) if is_due else _repeated_ending(alert, told, rhythm, now, renewed)
+        return (
+            _opening(alert, backlog, send_policy, now)
+            if is_due
+            else _repeated_ending(alert, told, send_policy, now, renewed)
+        )
     if not alert.is_open:
-        is_early = told.is_late and rhythm.resend and now - told.at < _LATE_MS
-        is_notice = alert.cause == "NOT_JUDGED" and rhythm.is_human
+        is_early = told.is_late and send_policy.resend_ms and now - told.at < _LATE_MS
+        is_notice = alert.cause == "NOT_JUDGED" and send_policy.is_human
         return None if is_early or is_notice else _ending(alert, told, backlog, now)
-    return _while_open(alert, told, backlog, rhythm, now, is_acknowledged)
+    return _while_open(alert, told, backlog, send_policy, now, is_acknowledged)
 
 
 def is_repeat(before: DeliveryState | None, message: DeliveryState) -> bool:
@@ -128,12 +132,12 @@ def _is_past_condition(alert: StoredAlert) -> bool:
     return is_about_runs and not alert.has_misses and not alert.count
 
 
-def _opening(alert: StoredAlert, backlog: Backlog, rhythm: Rhythm, now: int) -> DeliveryState:
+def _opening(alert: StoredAlert, backlog: Backlog, send_policy: SendPolicy, now: int) -> DeliveryState:
     """Return the delivery state for a receiver's first message about an alert.
 
     If the alert is already over, people get only its ending, and programs get its opening first.
     """
-    is_open = alert.is_open or not rhythm.is_human
+    is_open = alert.is_open or not send_policy.is_human
     turn = alert.turn - (is_open != alert.is_open)
     told = DeliveryState(is_open, "taken", turn, alert.count, now, covers=backlog.covers, labels=backlog.labels)
     return replace(told, is_late=not alert.is_open)
@@ -146,7 +150,7 @@ def _ending(alert: StoredAlert, told: DeliveryState, backlog: Backlog, now: int)
 
 
 def _repeated_ending(
-    alert: StoredAlert, told: DeliveryState | None, rhythm: Rhythm, now: int, renewed: int
+    alert: StoredAlert, told: DeliveryState | None, send_policy: SendPolicy, now: int, renewed: int
 ) -> DeliveryState | None:
     if told is None or alert.is_open or told.turn != alert.turn:
         return None
@@ -155,18 +159,22 @@ def _repeated_ending(
     elif told.has_stray_request:
         is_due = now - told.at >= max(_FIRST_REPEAT_MS, told.at - alert.ended)
     else:
-        is_due = bool(told.deferred) or (now - alert.ended < rhythm.keep and abs(now - told.at) >= rhythm.resend)
+        is_due = bool(told.deferred) or (
+            now - alert.ended < send_policy.resend_ending_ms and abs(now - told.at) >= send_policy.resend_ms
+        )
     return replace(told, how="taken", at=now) if is_due else None
 
 
 def _while_open(
-    alert: StoredAlert, told: DeliveryState, backlog: Backlog, rhythm: Rhythm, now: int, is_acknowledged: bool
+    alert: StoredAlert, told: DeliveryState, backlog: Backlog, send_policy: SendPolicy, now: int, is_acknowledged: bool
 ) -> DeliveryState | None:
     age = abs(now - told.at)
     is_update = backlog.due is not None and backlog.due <= now
-    is_stale = 0 < rhythm.resend <= age  # Even a silenced alert must be repeated for a receiver that forgets it.
-    is_outdated = 0 < rhythm.renew <= age and told.count != alert.count
-    is_reminder = not (rhythm.resend or rhythm.renew or is_acknowledged) and 0 < alert.remind <= age
+    is_stale = (
+        0 < send_policy.resend_ms <= age
+    )  # Even a silenced alert must be repeated for a receiver that forgets it.
+    is_outdated = 0 < send_policy.renew_ms <= age and told.count != alert.count
+    is_reminder = not (send_policy.resend_ms or send_policy.renew_ms or is_acknowledged) and 0 < alert.remind <= age
     is_reminder = is_reminder and alert.count > 0  # An alert that is only held against flapping has no job left.
     if not is_stale and backlog.is_silenced:
         return None

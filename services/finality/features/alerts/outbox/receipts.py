@@ -57,7 +57,9 @@ def receipts_of(
 
     `silenced` maps the key of each silenced miss to its silence's ID.
     """
-    name, told, changes = receiver.name, alert.told.get(receiver.name), {}
+    name = receiver.name
+    told = alert.told.get(receiver.name)
+    changes = {}
     # For each job, the earliest run start from which the receiver knows that it is failing.
     known: dict[object, int] = {}
     relapses = cache(lambda: _relapses(alert, misses, name))
@@ -99,7 +101,8 @@ def _is_current(alert: StoredAlert, told: DeliveryState | None, miss: Miss) -> b
 
 
 def _decide(alert: StoredAlert, miss: Miss, receiver: Receiver, silence: str, is_known: bool, now: int) -> Receipt:
-    told, before = alert.told.get(receiver.name), miss.receipts.get(receiver.name)
+    told = alert.told.get(receiver.name)
+    before = miss.receipts.get(receiver.name)
     if told is not None and miss.sequence <= told.covers and before is not None:
         if told.how == "taken" and before.is_waiting:
             return Receipt("merged" if alert.is_summary or miss.upstream else "sent", told.at, alert.id)
@@ -125,7 +128,8 @@ def _decide(alert: StoredAlert, miss: Miss, receiver: Receiver, silence: str, is
 def backlog_of(alert: StoredAlert, misses: Sequence[Miss], name: str, silenced: Mapping[str, str]) -> Backlog:
     """Return when a receiver's next opening or update for an alert is due, and which misses it would cover."""
     own = [miss for miss in misses if name in miss.receipts]
-    told, waiting = alert.told.get(name), [miss for miss in own if miss.receipts[name].is_waiting]
+    told = alert.told.get(name)
+    waiting = [miss for miss in own if miss.receipts[name].is_waiting]
     if not waiting:
         runs = [miss for miss in own if miss.cause != "BUDGET"] or own
         return Backlog(is_silenced=all(miss.key in silenced for miss in [one for one in runs if not one.why] or runs))

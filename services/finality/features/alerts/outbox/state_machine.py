@@ -60,10 +60,13 @@ class Outbox:
     ) -> None:
         self.choices = choices
         self.alerts = {ident: alert.copy() for ident, alert in alerts.items()}
-        self.misses, self.changed = MissTable(), set[str]()
+        self.misses = MissTable()
+        self.changed = set[str]()
         self.refreshed: set[str] = set()
         self.backlogs: dict[str, dict[str, Backlog]] = {}
-        self._quiet, self._receivers, self._bursts = quiet, receivers, Bursts()
+        self._quiet = quiet
+        self._receivers = receivers
+        self._bursts = Bursts()
         self._silences: Mapping[str, Silence] = {}
         self._closings: Mapping[str, Closing] = {}
         self._due = dict.fromkeys(alerts, 0)
@@ -71,7 +74,8 @@ class Outbox:
         self._open = OpenAlerts(self.alerts)
         self._held: set[str] = set()
         self._started = now
-        self._sequence, self._sweep_at = 0, now + _SWEEP_MS
+        self._sequence = 0
+        self._sweep_at = now + _SWEEP_MS
         for miss in sorted(misses, key=lambda miss: miss.sequence):
             self.misses.add(replace(miss, receipts=dict(miss.receipts)))
             self._sequence = miss.sequence
@@ -93,7 +97,8 @@ class Outbox:
                 if miss.why and not known.why:
                     self.end([known], miss.why, now, miss.recovered_at, miss.recovered_by)
             return
-        earlier, name = self.alerts.get(grouping.own_alert(miss)), short_name(miss.run.job)
+        earlier = self.alerts.get(grouping.own_alert(miss))
+        name = short_name(miss.run.job)
         sent = earlier.gone.get(name) if known is None and earlier is not None else None
         if sent is not None and (is_repeat or sent == miss.fingerprint):  # Its alert has outlived its record.
             return
@@ -219,16 +224,20 @@ class Outbox:
         """
         if (profile, route) != (miss.profile, miss.route):
             with self.misses.editing(miss):
-                miss.profile, miss.route = profile, route
+                miss.profile = profile
+                miss.route = route
             self._touch(miss)
 
     def raise_condition(self, problem: Problem, now: int) -> None:
         """Add a job to the alert on an ongoing condition, such as DRIFT. It stays there until `clear_conditions`."""
-        names, series = (problem.tenant, problem.contract, problem.cause), problem.series if problem.by_series else ""
-        ident, shared = ident_of(*names, series, problem.receivers), ident_of(*names, "", problem.receivers)
+        names = (problem.tenant, problem.contract, problem.cause)
+        series = problem.series if problem.by_series else ""
+        ident = ident_of(*names, series, problem.receivers)
+        shared = ident_of(*names, "", problem.receivers)
         is_shared = shared in self.alerts and short_name(problem.job) in self.alerts[shared].jobs
         if is_shared or not self._open.has_room(problem.tenant, ident):
-            ident, series = shared, ""
+            ident = shared
+            series = ""
         alert = self.alerts.get(ident) or StoredAlert(*names, series=series, receivers=problem.receivers)
         was_open = alert.is_open
         if alert.add(problem, now, self._quiet):
@@ -256,7 +265,9 @@ class Outbox:
         Any change re-evaluates all alerts.
         """
         if (receivers, silences, closings) != (self._receivers, self._silences, self._closings):
-            self._receivers, self._silences, self._closings = receivers, silences, closings
+            self._receivers = receivers
+            self._silences = silences
+            self._closings = closings
             self._due = dict.fromkeys(self.alerts, 0)
 
     def choose(self, choices: TeamChoices) -> None:
@@ -354,7 +365,8 @@ class Outbox:
         ident, miss.incident = grouping.alert_for(miss, self.misses, self.alerts)
         series = miss.series if miss.by_series else ""
         if series and ident == grouping.own_alert(miss) and not self._open.has_room(miss.tenant, ident):
-            ident, series = ident_of(miss.tenant, miss.contract, miss.cause, "", miss.route), ""
+            ident = ident_of(miss.tenant, miss.contract, miss.cause, "", miss.route)
+            series = ""
         new = StoredAlert(miss.tenant, miss.contract, miss.cause, series=series, receivers=miss.route)
         alert = self.alerts.setdefault(ident, new)
         if _is_unadopted(alert):
@@ -362,7 +374,8 @@ class Outbox:
         if not alert.is_open:
             alert.open(alert_id(alert, miss.run.job, miss.fingerprint), now, self._quiet)
             self._keep_unsent_ending(ident, alert)
-            alert.has_misses, alert.remind = True, 0
+            alert.has_misses = True
+            alert.remind = 0
             self._open.update(ident, alert)
             self.delivered([ident])
             if miss.series and miss.cause in ENDINGS:
@@ -509,7 +522,8 @@ class Outbox:
         return None if alert.look(now, self._quiet) or alert.count else alert.emptied + self._quiet
 
     def _settle(self, ident: str, alert: StoredAlert, now: int) -> None:
-        misses, silenced = list(self.misses.find("carrier", ident)), {}
+        misses = list(self.misses.find("carrier", ident))
+        silenced = {}
         for miss in misses if self._silences else ():
             ids = alert.id, self.alerts.get(miss.alert, alert).id
             if silence := silence_over(self._silences, miss.tenant, miss.contract, now, miss.series, ids, miss.profile):

@@ -44,7 +44,10 @@ def limit_series(miss: Miss, misses: MissTable) -> None:
     """
     is_new = miss.series and miss.cause in ENDINGS and not miss.why and not misses.find("failing", miss.scope)
     if is_new and misses.failing_series[miss.tenant] >= MAX_FAILING_SERIES:
-        miss.series, miss.member, miss.by_series, miss.is_recurring = "", "", False, False
+        miss.series = ""
+        miss.member = ""
+        miss.by_series = False
+        miss.is_recurring = False
         miss.route = tuple(sorted(miss.receipts)) or miss.route
 
 
@@ -57,7 +60,9 @@ def redundant_record(miss: Miss, misses: MissTable, alerts: Mapping[str, StoredA
     if last is None or len(misses.find("tenant", miss.tenant)) < limit or (miss.below and not last.below):
         return None
     if not last.why:
-        miss.missed, miss.why, miss.ended = max(miss.missed, last.missed), "", 0
+        miss.missed = max(miss.missed, last.missed)
+        miss.why = ""
+        miss.ended = 0
         miss.recovered_at = 0
     if last.alert in alerts and alerts[last.alert].turn == last.turn:
         miss.links, miss.joined = (last.subject, *miss.links), last.joined

@@ -18,7 +18,8 @@ from collections.abc import Sequence
 from finality.core.hashing import encode
 from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.notification import AlertNotification, iso, text_of
-from finality.features.alerts.receivers.interface import Rhythm, Verdict
+from finality.features.alerts.receivers.interface import SendPolicy, Verdict
+from finality.features.alerts.title import current_title_of
 
 __all__ = ["Alertmanager"]
 
@@ -30,7 +31,7 @@ _MINUTE = 60_000
 class Alertmanager:
     """An Alertmanager receiver. `url` includes its route prefix, if it has one."""
 
-    rhythm = Rhythm(resend=_MINUTE, keep=5 * _MINUTE, batch=200)
+    send_policy = SendPolicy(resend_ms=_MINUTE, resend_ending_ms=5 * _MINUTE, batch=200)
 
     def __init__(self, url: str) -> None:
         self.url = url.rstrip("/").removesuffix(_PATH) + _PATH
@@ -61,7 +62,7 @@ class Alertmanager:
         about = {name: text for name, text in about.items() if text}
         alert: dict[str, object] = {
             "labels": labels,
-            "annotations": {"summary": news.current_title, "description": "\n".join(lines), **about},
+            "annotations": {"summary": current_title_of(news), "description": "\n".join(lines), **about},
             "startsAt": iso(news.opened),
             "endsAt": iso(now + lasts if news.is_open else news.ended),
         }

@@ -3,8 +3,7 @@
 Apprise escapes a text for the services whose markup it knows. Others, such as Discord and Mattermost, read mentions and
 links in every message, so a zero-width space breaks those in users' text. For these two, Markdown is escaped too.
 
-A receiver gets at most one message a second. A service that limits a message's length, such as SMS, gets its beginning.
-A few services, such as Zulip, still show `*` and `_` as emphasis.
+A receiver gets at most one message a second. A few services, such as Zulip, still show `*` and `_` as emphasis.
 """
 
 from __future__ import annotations
@@ -12,10 +11,12 @@ from __future__ import annotations
 import re
 
 from finality.core.hashing import encode
+from finality.features.alerts.brief import brief_of
 from finality.features.alerts.http_post import APPRISE, Answer, Post
-from finality.features.alerts.notification import AlertNotification, brief_of
-from finality.features.alerts.receivers.interface import Rhythm, Verdict
+from finality.features.alerts.notification import AlertNotification
+from finality.features.alerts.receivers.interface import SendPolicy, Verdict
 from finality.features.alerts.run_description import one_line
+from finality.features.alerts.title import title_of
 
 __all__ = ["Apprise"]
 
@@ -31,7 +32,7 @@ _BAD_MESSAGE = (400, 413, 422)  # An operator can correct the cause of any other
 class Apprise:
     """An Apprise receiver. `url` selects the service, and is a secret because it contains the token."""
 
-    rhythm = Rhythm(gap=1_000, is_human=True, shows_repeats=True)
+    send_policy = SendPolicy(min_interval_ms=1_000, is_human=True, shows_repeats=True)
 
     def __init__(self, url: str) -> None:
         self._url = url
@@ -42,7 +43,7 @@ class Apprise:
         lines = news.change.lines if news.change else [f"{label}: {text}" for label, text in brief_of(news)]
         links = [f"{label}: {url}" for label, url in (("Runbook", news.runbook), ("Open", news.link)) if url]
         body = "\n".join([*self._shortened(lines), *links])
-        title = self._inert(one_line(news.title, _MAX_LINE))
+        title = self._inert(one_line(title_of(news), _MAX_LINE))
         message = {"title": title, "body": body} if body else {"title": "", "body": title}  # A body is required.
         return Post(APPRISE, encode({**message, "type": _type_of(news)}), secret=self._url)
 

@@ -9,7 +9,7 @@ from typing import NamedTuple, Protocol
 from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.notification import AlertNotification
 
-__all__ = ["BatchKind", "Budget", "Kind", "Rhythm", "Verdict", "verdict_of"]
+__all__ = ["BatchKind", "Budget", "Kind", "SendPolicy", "Verdict", "verdict_of"]
 
 
 class Verdict(Enum):
@@ -34,21 +34,21 @@ class Budget(NamedTuple):
     gap: int
 
 
-class Rhythm(NamedTuple):
-    """A receiver's send intervals, in ms.
+class SendPolicy(NamedTuple):
+    """A receiver's send intervals.
 
-    - `gap`: the minimum time between two requests.
-    - `calm`: the minimum pause after a 429 that specifies none.
-    - `resend`: how often an open alert must be sent again, or 0 to send it once.
-    - `keep`: for how long its ending is sent again in the same way.
-    - `renew`: how often a changed number of jobs may be sent, or 0 for never.
+    - `min_interval_ms`: the minimum time between two requests.
+    - `throttle_pause_ms`: the minimum pause after a 429 that specifies none.
+    - `resend_ms`: how often an open alert must be sent again, or 0 to send it once.
+    - `resend_ending_ms`: for how long its ending is sent again in the same way.
+    - `renew_ms`: how often a changed number of jobs may be sent, or 0 for never.
     """
 
-    gap: int = 0
-    calm: int = 10_000
-    resend: int = 0
-    keep: int = 0
-    renew: int = 0
+    min_interval_ms: int = 0
+    throttle_pause_ms: int = 10_000
+    resend_ms: int = 0
+    resend_ending_ms: int = 0
+    renew_ms: int = 0
     is_human: bool = False  # People read its messages, so a failure that is already over needs only one.
     shows_repeats: bool = False  # It shows every message, even one that it already has.
     is_reopened: bool = False  # A late copy of an opening opens the alert again, and it then stays open.
@@ -60,7 +60,7 @@ class Kind(Protocol):
     """The interface of a configured receiver, which formats requests and classifies responses."""
 
     @property
-    def rhythm(self) -> Rhythm:
+    def send_policy(self) -> SendPolicy:
         """The receiver's send intervals."""
 
     def post(self, news: AlertNotification, now: int) -> Post:
@@ -71,7 +71,7 @@ class Kind(Protocol):
 
 
 class BatchKind(Kind, Protocol):
-    """The interface of a receiver that accepts several messages in one request (`rhythm.batch` is more than 1)."""
+    """The interface of a receiver that accepts several messages in one request (`send_policy.batch` is more than 1)."""
 
     def post_all(self, batch: Sequence[AlertNotification], now: int) -> Post:
         """Return one request for several messages."""

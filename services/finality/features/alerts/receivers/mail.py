@@ -15,7 +15,8 @@ from hashlib import sha256
 from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.mail_text import mail_text
 from finality.features.alerts.notification import AlertNotification
-from finality.features.alerts.receivers.interface import Rhythm, Verdict
+from finality.features.alerts.receivers.interface import SendPolicy, Verdict
+from finality.features.alerts.title import title_of
 
 __all__ = ["Mail"]
 
@@ -25,7 +26,7 @@ _POLICY = SMTP.clone(cte_type="7bit", refold_source="none")  # Folding would tur
 class Mail:
     """An email receiver. `url` is the SMTP server's, with the user name if one is needed for `password`."""
 
-    rhythm = Rhythm(gap=1_000, is_human=True)
+    send_policy = SendPolicy(min_interval_ms=1_000, is_human=True)
 
     def __init__(self, url: str, password: str, sender: str, recipients: Sequence[str]) -> None:
         self.url = url
@@ -42,7 +43,9 @@ class Mail:
         first = f"<{news.id}.{news.turn - 1 + news.turn % 2}.0{restored * (news.opened > news.restored)}{suffix}>"
         own = f"<{news.id}.{news.turn}.{news.reminder}{restored}{suffix}>"
         message["From"], message["To"] = self._sender, ", ".join(self._recipients)
-        message["Subject"] = f"[Finality] {news.title}".replace("=?", "= ?")  # It must not be read as an encoded word.
+        message["Subject"] = f"[Finality] {title_of(news)}".replace(
+            "=?", "= ?"
+        )  # It must not be read as an encoded word.
         message["Date"] = format_datetime(datetime.fromtimestamp(now / 1000, UTC))
         message["Auto-Submitted"] = "auto-generated"
         message.set_raw("Message-ID", own)

@@ -11,7 +11,8 @@ from __future__ import annotations
 from finality.core.hashing import encode
 from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.notification import AlertNotification, iso, text_of
-from finality.features.alerts.receivers.interface import Rhythm, Verdict, verdict_of
+from finality.features.alerts.receivers.interface import SendPolicy, Verdict, verdict_of
+from finality.features.alerts.title import current_title_of
 from finality.options import PAGERDUTY_URL
 
 __all__ = ["PagerDuty"]
@@ -24,7 +25,7 @@ _SEVERITY = {"PROBE": "critical", "SYSTEM": "critical", "VIOLATED": "error", "EX
 class PagerDuty:
     """A PagerDuty receiver. An empty `url` selects PagerDuty's own. `key` is the routing key."""
 
-    rhythm = Rhythm(gap=500, calm=60_000, renew=900_000, is_reopened=True)
+    send_policy = SendPolicy(min_interval_ms=500, throttle_pause_ms=60_000, renew_ms=900_000, is_reopened=True)
 
     def __init__(self, url: str, key: str) -> None:
         self.url = url or PAGERDUTY_URL
@@ -46,7 +47,7 @@ class PagerDuty:
     def _payload(self, news: AlertNotification) -> dict[str, object]:
         details = {job.job: text_of(job) for job in news.jobs}
         payload = {
-            "summary": news.current_title[:_SUMMARY],
+            "summary": current_title_of(news)[:_SUMMARY],
             "source": f"{news.tenant}/{news.contract}",
             "severity": news.severity(_SEVERITY.get(news.cause, "warning")),
             "timestamp": iso(news.opened),

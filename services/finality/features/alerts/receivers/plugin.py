@@ -6,7 +6,7 @@ import json
 
 from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.notification import AlertNotification
-from finality.features.alerts.receivers.interface import Rhythm, Verdict, verdict_of
+from finality.features.alerts.receivers.interface import SendPolicy, Verdict, verdict_of
 from finality.features.alerts.receivers.standard_webhook import webhook_body, webhook_id
 
 __all__ = ["PluginReceiver"]
@@ -15,7 +15,7 @@ __all__ = ["PluginReceiver"]
 class PluginReceiver:
     """A receiver that passes alerts to a plugin."""
 
-    rhythm = Rhythm()
+    send_policy = SendPolicy()
 
     def __init__(self, plugin: str) -> None:
         self._plugin = plugin

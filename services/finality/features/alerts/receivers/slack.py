@@ -13,23 +13,25 @@ from __future__ import annotations
 import re
 
 from finality.core.hashing import encode
+from finality.features.alerts.brief import brief_of
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.notification import AlertNotification, brief_of
-from finality.features.alerts.receivers.interface import Rhythm, Verdict, verdict_of
+from finality.features.alerts.notification import AlertNotification
+from finality.features.alerts.receivers.interface import SendPolicy, Verdict, verdict_of
+from finality.features.alerts.title import title_parts_of
 
 __all__ = ["Slack", "title_markup"]
 
 _ENTITIES = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
 _LONGEST = 300  # characters of one text between backticks; there are up to sixteen of them
 _PLAIN = re.compile(r"(?!.*(?:\.[A-Za-z]|:[^ \d]))[A-Za-z][A-Za-z0-9 ,;.:()%='-]*")
-_MOST = 3_900
+_MAX_CHARACTERS = 3_900
 _DETAILS = 12
 
 
 class Slack:
     """A Slack webhook receiver. `url` is a secret, because it grants permission to post."""
 
-    rhythm = Rhythm(gap=1_000, is_human=True, shows_repeats=True)
+    send_policy = SendPolicy(min_interval_ms=1_000, is_human=True, shows_repeats=True)
 
     def __init__(self, url: str) -> None:
         self.url = url
@@ -42,7 +44,7 @@ class Slack:
         lines += [f"• {_code(line)}" for line in changes[:_DETAILS]]
         lines += [f"and {len(changes) - _DETAILS} more"] * (len(changes) > _DETAILS)
         runbook = [f"<{news.runbook.translate(_ENTITIES)}|Runbook>"] if news.runbook else []
-        while len(lines) > 1 and sum(map(len, lines + runbook)) + len(news.only_link) > _MOST:
+        while len(lines) > 1 and sum(map(len, lines + runbook)) + len(news.only_link) > _MAX_CHARACTERS:
             lines.pop()
         if news.only_link:
             lines.append(
@@ -57,7 +59,7 @@ class Slack:
 
 def title_markup(news: AlertNotification) -> str:
     """Return the title in Slack's markup, with user-supplied text escaped."""
-    return "".join(_code(part) if at % 2 else part for at, part in enumerate(news.title_parts))
+    return "".join(_code(part) if at % 2 else part for at, part in enumerate(title_parts_of(news)))
 
 
 def _code(text: str) -> str:

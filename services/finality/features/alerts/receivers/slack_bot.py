@@ -13,7 +13,7 @@ import msgspec
 from finality.core.hashing import encode
 from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.notification import AlertNotification
-from finality.features.alerts.receivers.interface import Rhythm, Verdict, verdict_of
+from finality.features.alerts.receivers.interface import SendPolicy, Verdict, verdict_of
 from finality.features.alerts.receivers.slack_card import Card, card_of, content_of
 from finality.options import SLACK_CHANNEL_ID, SLACK_URL
 
@@ -71,7 +71,7 @@ class SlackBot:
     `url` is the base of the Web API, or "" for Slack's own. `channel` is a name such as `#data-oncall`, or an ID.
     """
 
-    rhythm = Rhythm(gap=250, is_human=True, shows_repeats=True)
+    send_policy = SendPolicy(min_interval_ms=250, is_human=True, shows_repeats=True)
 
     def __init__(self, url: str, token: str, channel: str) -> None:
         self.channel = channel

@@ -15,9 +15,11 @@ from urllib.parse import urlencode
 import msgspec
 
 from finality.features.alerts.alert_state import BrokenJob
-from finality.features.alerts.notification import AlertNotification, brief_of
+from finality.features.alerts.brief import brief_of
+from finality.features.alerts.notification import AlertNotification
 from finality.features.alerts.problem import ENDINGS
 from finality.features.alerts.receivers.slack import title_markup
+from finality.features.alerts.title import title_of
 
 __all__ = ["Card", "card_of", "content_of"]
 
@@ -54,16 +56,16 @@ def card_of(news: AlertNotification, *, shows_error: bool = True) -> Card:
         rows = [*rows[:_MAX_ROWS], ("", f"and {len(rows) - _MAX_ROWS} more")]
     root = news.subject
     error = root.error if shows_error and root is not None and not news.is_summary else ""
-    if any(error in text for _, text in (("", news.title), *rows)):
+    if any(error in text for _, text in (("", title_of(news)), *rows)):
         error = ""
     if error and news.is_good:
         rows = [*rows, ("The error was", error)]
         error = ""
     if shows_error and root is not None and not news.is_open and news.cause in ENDINGS and not news.is_summary:
-        rows = [*rows, *_past_problem(root, [news.title, *(text for _, text in rows)])]
+        rows = [*rows, *_past_problem(root, [title_of(news), *(text for _, text in rows)])]
     links = (_page(news), ("Runbook", news.runbook))
     return Card(
-        title=news.title,
+        title=title_of(news),
         notification=title_markup(news)[:_MAX_NOTIFICATION],
         colour=_colour(news),
         error=_cut(error),

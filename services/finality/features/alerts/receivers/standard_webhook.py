@@ -18,7 +18,8 @@ from finality.core.hashing import encode
 from finality.features.alerts.alert_state import BrokenJob
 from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.notification import AlertNotification, iso
-from finality.features.alerts.receivers.interface import Rhythm, Verdict
+from finality.features.alerts.receivers.interface import SendPolicy, Verdict
+from finality.features.alerts.title import current_title_of, title_of
 from finality.site.audit.changes import Change
 
 __all__ = ["StandardWebhook", "webhook_body", "webhook_id"]
@@ -31,7 +32,7 @@ _LARGEST = 20_000
 class StandardWebhook:
     """A webhook receiver. `secret` is `whsec_` followed by base64. Raises `UsageError` for any other format."""
 
-    rhythm = Rhythm()
+    send_policy = SendPolicy()
 
     def __init__(self, url: str, secret: str) -> None:
         self.url = url
@@ -45,7 +46,9 @@ class StandardWebhook:
 
     def post(self, news: AlertNotification, now: int) -> Post:
         """Build the signed webhook request for a notification."""
-        ident, second, body = webhook_id(news), now // 1000, webhook_body(news)
+        ident = webhook_id(news)
+        second = now // 1000
+        body = webhook_body(news)
         signed = hmac.digest(self._secret, f"{ident}.{second}.".encode() + body, sha256)
         headers = {
             "webhook-id": ident,
@@ -70,7 +73,7 @@ def webhook_id(news: AlertNotification) -> str:
 def webhook_body(news: AlertNotification) -> bytes:
     """The JSON document of a message."""
     if (bulletin := news.bulletin) is not None:
-        data = {**bulletin.data, "summary": news.title, "link": news.link}
+        data = {**bulletin.data, "summary": title_of(news), "link": news.link}
         return encode({"type": bulletin.type, "timestamp": iso(news.opened), "data": data})
     return _body(news) if news.change is None else _change_body(news.change)
 
@@ -95,7 +98,7 @@ def _body(news: AlertNotification) -> bytes:
         "contract": news.contract,
         "cause": news.cause,
         "name": news.name,
-        "summary": news.current_title,
+        "summary": current_title_of(news),
         "count": news.number,
         "opened": iso(news.opened),
         "link": news.link,

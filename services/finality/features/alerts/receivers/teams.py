@@ -16,9 +16,11 @@ from collections.abc import Sequence
 from typing import Any
 
 from finality.core.hashing import encode
+from finality.features.alerts.brief import brief_of
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.notification import AlertNotification, brief_of
-from finality.features.alerts.receivers.interface import Budget, Rhythm, Verdict, verdict_of
+from finality.features.alerts.notification import AlertNotification
+from finality.features.alerts.receivers.interface import Budget, SendPolicy, Verdict, verdict_of
+from finality.features.alerts.title import title_of
 
 __all__ = ["Teams"]
 
@@ -30,7 +32,9 @@ _LARGEST = 20_000  # Teams adds markup of its own, which counts towards its limi
 class Teams:
     """A Teams receiver. `url` is the webhook's and is a secret, because it grants permission to post."""
 
-    rhythm = Rhythm(gap=500, is_human=True, shows_repeats=True, batch=1_000, budget=Budget(14, 300_000, 30_000))
+    send_policy = SendPolicy(
+        min_interval_ms=500, is_human=True, shows_repeats=True, batch=1_000, budget=Budget(14, 300_000, 30_000)
+    )
 
     def __init__(self, url: str) -> None:
         self.url = url
@@ -38,7 +42,7 @@ class Teams:
     def post(self, news: AlertNotification, now: int) -> Post:
         """Build the request that posts a notification as an Adaptive Card."""
         colour = "Default" if news.bulletin else "Attention" if news.is_open and not news.is_held else "Good"
-        title = _text(news.title, weight="Bolder", color=colour)
+        title = _text(title_of(news), weight="Bolder", color=colour)
         jobs = list(map(_text, news.details if news.change else map(": ".join, brief_of(news))))
         page = ("Open in Finality" if news.link else "Open the run", news.only_link)
         actions = _links(page, ("Runbook", news.runbook))
@@ -52,7 +56,7 @@ class Teams:
         heading = f"{len(batch):,} alerts have changed: {still_open:,} open, {len(batch) - still_open:,} ended"
         title = _text(heading, weight="Bolder", color="Attention" if still_open else "Good")
         ordered = sorted(batch, key=lambda news: not news.is_open)[:_SUMMARY_LINES]
-        lines = [_text(_cut(news.title), color="Default" if news.is_open else "Good") for news in ordered]
+        lines = [_text(_cut(title_of(news)), color="Default" if news.is_open else "Good") for news in ordered]
         actions = _links(("Open in Finality", batch[0].base and f"{batch[0].base}/alerts"))
         while True:
             rest = [_text(f"and {len(batch) - len(lines):,} more")] if len(lines) < len(batch) else []

@@ -39,7 +39,10 @@ class Approvals:
     ) -> None:
         self._problem = problem
         self._is_wanted = any(_CAUSE in row.causes for row in options.receivers.values())
-        self._jobs, self._alerting, self._notes, self._clock = jobs, alerting, notes, clock
+        self._jobs = jobs
+        self._alerting = alerting
+        self._notes = notes
+        self._clock = clock
         self._reported: dict[str, str] = {}  # the request of each job
         if self._is_wanted:
             _AWAITING.attach(notes)

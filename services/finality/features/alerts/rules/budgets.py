@@ -9,14 +9,14 @@ from finality.core.contracts.contract import Contract
 from finality.core.contracts.quantity import parse_duration
 from finality.core.errors import Retry
 from finality.core.interfaces import Clock
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.core.plurals import counted
 from finality.features.alerts.problem import Problem
 from finality.features.alerts.service import Alerting
 from finality.features.objectives.budget import status_of
 from finality.features.objectives.documents import ObjectiveStatus
 from finality.index.read_index import IndexReader, Row
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.runtime.failed_items import SetAside
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.tenant_queue import in_turns
@@ -25,8 +25,8 @@ __all__ = ["Budgets"]
 
 _DUTY = 50  # The pause after a query is this many times its duration, so the queries use 2 % of a core.
 _BURST = 10**9  # The pause that may be outstanding before the next query has to wait.
-_MOST_MISSES = 10_000  # Only this many of the newest misses are checked for being imported.
-_MOST_SERIES = 1_000  # contracts with metrics
+_MAX_MISSES = 10_000  # Only this many of the newest misses are checked for being imported.
+_MAX_SERIES = 1_000  # contracts with metrics
 
 
 class Budgets:
@@ -43,10 +43,14 @@ class Budgets:
         clock: Clock,
         problem: Callable[[str, Row, str], Problem],
         now: Callable[[], int],
-        is_history: Callable[[Run], bool] = lambda run: False,
+        is_history: Callable[[StoredRun], bool] = lambda run: False,
     ) -> None:
         self._is_history = is_history
-        self._jobs, self._alerting, self._clock, self._problem, self._now = jobs, alerting, clock, problem, now
+        self._jobs = jobs
+        self._alerting = alerting
+        self._clock = clock
+        self._problem = problem
+        self._now = now
         self._failed = SetAside("the objective of contract", clock)
         self._queue: deque[Contract] = deque()
         self._statuses: dict[tuple[str, str], ObjectiveStatus] = {}
@@ -54,7 +58,8 @@ class Budgets:
         self._counted: dict[tuple[str, str], list[int]] = {}  # the misses in each firing window at the last report
         self._raised_for: dict[tuple[str, str], tuple[str, int]] = {}  # the job and start of the latest alert's run
         self._wanted: set[tuple[str, str]] = set()
-        self._is_running, self._next_at = False, 0
+        self._is_running = False
+        self._next_at = 0
 
     def watch(self, contracts: Iterable[Contract]) -> None:
         """Queue a check of each contract that has an objective, unless the previous round of checks is still
@@ -87,14 +92,14 @@ class Budgets:
             unknown = {place for place in self._wanted if "/".join(place) in self._failed}
             self._alerting.only("BUDGET", set(self._burning.values()), unknown)
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The remaining budget and the burn rates of each objective."""
         found = []
-        for place, status in list(self._statuses.items())[:_MOST_SERIES]:
+        for place, status in list(self._statuses.items())[:_MAX_SERIES]:
             if status.remaining is not None:
-                found.append(Figure("finality_error_budget_remaining_ratio", status.remaining, place))
+                found.append(MetricSample("finality_error_budget_remaining_ratio", status.remaining, place))
             rates = [(burn.window, burn.rate) for burn in status.burns if burn.rate is not None]
-            found += [Figure("finality_error_budget_burn_rate", rate, (*place, window)) for window, rate in rates]
+            found += [MetricSample("finality_error_budget_burn_rate", rate, (*place, window)) for window, rate in rates]
         return found
 
     def _check(self, contract: Contract) -> None:
@@ -125,7 +130,7 @@ class Budgets:
         ignored: list[int] = []
         series: set[str] = set()
         latest: Row | None = None
-        for time, row in self._jobs.misses(place, (now - window, now + 1), _MOST_MISSES):
+        for time, row in self._jobs.misses(place, (now - window, now + 1), _MAX_MISSES):
             run = row.run
             if self._is_history(run) or self._alerting.registry.dismissal(run):
                 ignored.append(time)

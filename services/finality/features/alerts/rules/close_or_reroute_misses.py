@@ -24,7 +24,10 @@ class ManagedMisses:
     def __init__(
         self, jobs: IndexReader, alerting: Alerting, problem: Callable[[str, Row], Problem], failed: SetAside
     ) -> None:
-        self._jobs, self._alerting, self._problem, self._failed = jobs, alerting, problem, failed
+        self._jobs = jobs
+        self._alerting = alerting
+        self._problem = problem
+        self._failed = failed
         self._registry = alerting.registry
         self._outbox: Outbox | None = None
         self._dismissals = self._settings = 0
@@ -40,7 +43,8 @@ class ManagedMisses:
         """Close or reroute the unresolved misses if dismissals or series settings have changed, or the outbox was
         reloaded.
         """
-        dismissals, settings = self._registry.dismissals, SETTINGS.changes(self._registry.notes)
+        dismissals = self._registry.dismissals
+        settings = SETTINGS.changes(self._registry.notes)
         if not (dismissals or settings):
             return
         outbox = self._alerting.outbox
@@ -48,7 +52,9 @@ class ManagedMisses:
             self._dismiss(outbox)
         if settings and (outbox is not self._outbox or settings != self._settings):
             self._reassign(outbox)
-        self._outbox, self._dismissals, self._settings = outbox, dismissals, settings
+        self._outbox = outbox
+        self._dismissals = dismissals
+        self._settings = settings
 
     def _dismiss(self, outbox: Outbox) -> None:
         for miss in outbox.misses.failing():

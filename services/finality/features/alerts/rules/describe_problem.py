@@ -23,7 +23,7 @@ from finality.features.alerts.run_description import (
 )
 from finality.features.alerts.time_format import Wording
 from finality.index.read_index import Row
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.unproven_advice import what_to_send
 
 __all__ = ["describe_upstream", "is_repeat", "problem_of", "with_remarks", "zone_of"]
@@ -65,7 +65,7 @@ def zone_of(contract: Contract | None) -> str:
     return contract.expect.zone if contract is not None and contract.expect is not None else "UTC"
 
 
-def is_repeat(run: Run) -> bool:
+def is_repeat(run: StoredRun) -> bool:
     """Whether an entry brings no new outcome."""
     return (run.kind, run.class_) == ("amendment", "evidence") or not run.outcome
 
@@ -86,7 +86,9 @@ def describe_upstream(upstream: Upstream, since: int, zone: str) -> BrokenJob:
     return replace(described(problem), series=upstream.series, message=error_line(run.message))
 
 
-def with_remarks(problem: Problem, run: Run, streak: int, downstream: list[str], successor: str, hint: str) -> Problem:
+def with_remarks(
+    problem: Problem, run: StoredRun, streak: int, downstream: list[str], successor: str, hint: str
+) -> Problem:
     """Add the remarks about a run, such as a failure streak, and the downstream contracts that it affects."""
     more = f" and {len(downstream) - 3} more" if len(downstream) > 3 else ""
     lost = "a report" if run.outcome == "UNPROVEN" else "its ending"
@@ -107,7 +109,7 @@ def with_remarks(problem: Problem, run: Run, streak: int, downstream: list[str],
     return problem._replace(text=text, gist=join_clauses(remarks), downstream=names)
 
 
-def _latest_attempt(run: Run) -> str:
+def _latest_attempt(run: StoredRun) -> str:
     """What a notification says about an attempt that is open, or that was cancelled after a failure."""
     if run.attempt_history:
         return _listed_attempt(run)
@@ -118,7 +120,7 @@ def _latest_attempt(run: Run) -> str:
     return ""
 
 
-def _listed_attempt(run: Run) -> str:
+def _listed_attempt(run: StoredRun) -> str:
     last = run.attempt_history[-1]
     if run.standing_failure is None:
         return ""

@@ -94,7 +94,8 @@ class Probes:
             if probe.asked is not None and probe.asked.done():
                 asked, probe.asked = probe.asked, None
                 with self._failed.guard("/".join(key)):
-                    trouble, failed_before = asked.result(), probe.is_failing
+                    trouble = asked.result()
+                    failed_before = probe.is_failing
                     probe.failures = probe.failures + 1 if trouble else 0
                     if probe.is_failing != failed_before:
                         found.append(Probed(*key, trouble))

@@ -37,8 +37,10 @@ class LogCursor:
     """Reads job entries for the outbox. A partition without a cursor starts at its end."""
 
     def __init__(self, jobs: IndexReader, alerting: Alerting, partitions: int) -> None:
-        self._jobs, self._alerting = jobs, alerting
-        self._resumed, self._after = alerting.cursors(), dict[int, int]()
+        self._jobs = jobs
+        self._alerting = alerting
+        self._resumed = alerting.cursors()
+        self._after = dict[int, int]()
         newest = jobs.newest()
         with jobs.journal() as journal:
             for partition in range(partitions):

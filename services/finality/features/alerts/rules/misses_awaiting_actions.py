@@ -11,10 +11,9 @@ from finality.core.event import ENDED
 from finality.features.actions.known_actions import KnownActions
 from finality.index.attempt_timers import waiting_runs
 from finality.index.read_index import IndexReader, Row
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.series_members import is_placeholder_key
 from finality.index.tables import changed_ms
-from finality.index.timeline.adapter.earlier_results import pending_cause
 from finality.index.waiting_reasons import with_pending_miss
 
 __all__ = ["certain_misses"]
@@ -24,16 +23,16 @@ class _ProvisionalRow(Row):
     """An open run's index row, presented as if it had its certain outcome. It ends no later than its latest entry."""
 
     @property
-    def run(self) -> Run:
+    def run(self) -> StoredRun:
         """The run with its pending outcome filled in."""
         run = super().run
         end = (run.end or str(changed_ms(self.place) * 10**6)) if run.phase in ENDED else ""
         reason = "NEVER_BEGAN" if is_placeholder_key(run.job) and not run.start else run.reason
-        return replace(with_pending_miss(run), outcome=pending_cause(run), end=end, reason=reason)
+        return replace(with_pending_miss(run), outcome=run.pending_cause, end=end, reason=reason)
 
 
 def certain_misses(
-    jobs: IndexReader, actions: KnownActions | None, contract_of: Callable[[Run], Contract | None]
+    jobs: IndexReader, actions: KnownActions | None, contract_of: Callable[[StoredRun], Contract | None]
 ) -> Iterator[Row]:
     """Yield the runs that wait only for actions that start no rerun, each with the outcome that it will get."""
     if actions is None or all(one.rerun for own in actions.tenants.values() for one in own.values()):
@@ -41,7 +40,7 @@ def certain_misses(
     for row in jobs.ask(waiting_runs):
         run = row.run
         contract = contract_of(run)
-        cause = pending_cause(run)
+        cause = run.pending_cause
         names = {one.action for one in contract.compensations if one.on == cause} if contract else set()
         known = actions.tenants.get(contract.tenant, {}) if contract else {}
         if run.action in names and all(name in known and not known[name].rerun for name in names):

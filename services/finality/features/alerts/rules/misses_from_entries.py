@@ -44,7 +44,7 @@ from finality.index.job_query import JobQuery
 from finality.index.launched_spark_runs import is_left_to_launcher
 from finality.index.read_index import IndexReader, Row
 from finality.index.recoveries import standing_of_job
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.series_members import is_placeholder_key
 from finality.index.slot_keys import contract_of_slot, slot_key
 from finality.index.tables import changed_ms
@@ -62,7 +62,7 @@ _OVERDUE_NS = 5 * 10**9  # Misses that have no new entry are looked up this ofte
 ContractOf = Callable[[str, str, str], Contract | None]  # by tenant, name and version
 
 
-def said_of(row: Row) -> Run:
+def said_of(row: Row) -> StoredRun:
     """Return a job's latest entry."""
     return row.run
 
@@ -101,7 +101,9 @@ class Problems:
         self._is_history = is_history
         self._clock = clock or SystemClock()
         self._uncounted: dict[str, int] = {}  # until when each failed rerun waits
-        self._jobs, self._alerting, self._facts = jobs, alerting, SeriesFacts(jobs)
+        self._jobs = jobs
+        self._alerting = alerting
+        self._facts = SeriesFacts(jobs)
         self._registry = alerting.registry
         self._overdue: set[tuple[str, int]] = set()  # the jobs and entries of those misses that the outbox has got
         self._overdue_at_ns = 0
@@ -123,7 +125,8 @@ class Problems:
 
     def step(self) -> int:
         """Feed the next batch of job entries to the alert outbox, and return how many were read."""
-        rows, retries = self._ready(self._cursor.read()), self._cursor.retries
+        rows = self._ready(self._cursor.read())
+        retries = self._cursor.retries
         self._facts = SeriesFacts(self._jobs)
         again = {job: self._jobs.job(job) for job in retries if not self._failed.is_waiting(job)}
         for row in filter(None, (*again.values(), *filter(self._cursor.is_new, rows))):
@@ -168,7 +171,7 @@ class Problems:
         self._uncounted = {job: self._uncounted.get(job, now + _COUNTING_NS) for job in failed.values()}
         return rows[: min((at for at, job in failed.items() if now < self._uncounted[job]), default=len(rows))]
 
-    def _take(self, row: Row, run: Run) -> None:
+    def _take(self, row: Row, run: StoredRun) -> None:
         outbox = self._alerting.outbox
         if run.is_rerun:
             return
@@ -214,11 +217,11 @@ class Problems:
             zone=zone_of(contract),
         )
 
-    def _is_quiet(self, run: Run) -> bool:
+    def _is_quiet(self, run: StoredRun) -> bool:
         """Whether a run causes no notification, because it was imported or excused, or its series was switched off."""
         return bool(self._registry.dismissal(run)) or self.is_history(run)
 
-    def _contract(self, run: Run) -> Contract | None:
+    def _contract(self, run: StoredRun) -> Contract | None:
         """Return a run's contract. For a missed slot logged just after the contract's removal, return the
         last version.
         """
@@ -227,12 +230,12 @@ class Problems:
             return self._contract_of(tenant, *run.contract)
         return self._contract_of(tenant, contract_of_slot(run.job), "") if is_placeholder_key(run.job) else None
 
-    def _rules(self, run: Run) -> AlertRules:
+    def _rules(self, run: StoredRun) -> AlertRules:
         """Return a run's alert rules. Runs under the built-in contract, which has no version, are grouped by series."""
         contract = self._contract(run)
         return (contract.alerts if contract else None) or AlertRules("contract" if run.contract[1] else "series")
 
-    def is_history(self, run: Run) -> bool:
+    def is_history(self, run: StoredRun) -> bool:
         """Whether a run was imported, and therefore causes no notification."""
         if HISTORY in run.marks:
             return True
@@ -242,7 +245,7 @@ class Problems:
             return False
         return self._is_history(self._delayed_until(run.job, int(run.end) // 10**6), int(run.stored) // 10**6)
 
-    def _is_old(self, run: Run) -> bool:
+    def _is_old(self, run: StoredRun) -> bool:
         """Whether a run from before fold version 4 arrived so late that it counts as imported history.
 
         Such a run has no arrival time, so that is estimated from the outcome's time and the contract's waiting times.
@@ -337,7 +340,7 @@ class Problems:
         row = upstream.row or self._facts.latest(tenant, upstream.series)
         return self._registry.describe(tenant, upstream.series, self._contract(row.run) if row else None, {})[0]
 
-    def _lost_slot(self, tenant: str, run: Run, contract: Contract | None) -> str:
+    def _lost_slot(self, tenant: str, run: StoredRun, contract: Contract | None) -> str:
         """Return the job key of a run's missed slot if a failover has lost that job but a miss still links to it, or
         "".
         """
@@ -347,13 +350,13 @@ class Problems:
         return job if self._alerting.outbox.misses.find("link", (tenant, job)) else ""
 
 
-def _time_in_batches(row: Row, run: Run, now: int) -> int:
+def _time_in_batches(row: Row, run: StoredRun, now: int) -> int:
     """Return how many ms a miss has spent in ingest and index batching, or 0 if a timer or a backlog delayed it."""
     ages = (now - int(run.stored or 0) // 10**6, now - changed_ms(row.place))
     return next((age for age in ages if 0 <= age <= _MAX_BATCHES_MS), 0)
 
 
-def _was_recorded(run: Run, outbox: Outbox, now: int) -> bool:
+def _was_recorded(run: StoredRun, outbox: Outbox, now: int) -> bool:
     """Whether a further attempt only repeats a miss that an earlier entry has shown, and whose record has expired."""
     failure = run.standing_failure
     if failure is None or outbox.misses.find("subject", run.job):
@@ -364,7 +367,7 @@ def _was_recorded(run: Run, outbox: Outbox, now: int) -> bool:
     return failure.was_miss or (had_outcome and max(failure.missed_ns, run.time_ns) // 10**6 < now - RETENTION_MS)
 
 
-def _add_error(job: str, run: Run, outbox: Outbox) -> None:
+def _add_error(job: str, run: StoredRun, outbox: Outbox) -> None:
     """Add the error of a failed attempt to the miss of its overdue job, even before that job has an outcome."""
     miss = outbox.misses.latest("subject", job)
     if miss is None or not (miss.is_provisional or miss.is_open) or not run.message:
@@ -378,7 +381,7 @@ def _add_error(job: str, run: Run, outbox: Outbox) -> None:
         outbox.delivered([ident for ident in (miss.alert, miss.carrier) if ident in outbox.alerts])
 
 
-def _release_key_of_earlier_run(run: Run, outbox: Outbox) -> None:
+def _release_key_of_earlier_run(run: StoredRun, outbox: Outbox) -> None:
     """Set aside the miss of an earlier run with the same key, because the new run needs its own record.
 
     The record of a miss can outlive its job in the state machine.

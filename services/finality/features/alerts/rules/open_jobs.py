@@ -8,7 +8,7 @@ from itertools import chain, islice
 from finality.core.contracts.contract import Contract
 from finality.core.interfaces import Clock
 from finality.core.jobs.entry_flags import HISTORY
-from finality.core.metrics import Figure
+from finality.core.metrics import MetricSample
 from finality.features.alerts.problem import Problem
 from finality.features.alerts.rules.drift import Drift
 from finality.features.alerts.rules.liveness_probes import Probes
@@ -17,7 +17,7 @@ from finality.features.alerts.service import Alerting
 from finality.features.forecast.at_risk import Forecast
 from finality.index.job_query import OPEN, JobQuery
 from finality.index.read_index import IndexReader, Row
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.runtime.failed_items import SetAside
 from finality.runtime.tenant_queue import in_turns
 
@@ -44,14 +44,18 @@ class OpenJobAlerts:
         probes: Probes,
         clock: Clock,
     ) -> None:
-        self._jobs, self._alerting, self._problem, self._probes, self._clock = jobs, alerting, problem, probes, clock
+        self._jobs = jobs
+        self._alerting = alerting
+        self._problem = problem
+        self._probes = probes
+        self._clock = clock
         self._failed_jobs = SetAside("the alert for the open job", clock)
         self._failed_forecasts = SetAside("the forecast of contract", clock)
         self._drifting: set[str] = set()
         self._failing_probes: dict[tuple[str, str], str] = {}
         self._at_risk = 0
 
-    def check_drift(self, drift: Drift, is_held: Callable[[Run], bool] = lambda run: False) -> Iterator[None]:
+    def check_drift(self, drift: Drift, is_held: Callable[[StoredRun], bool] = lambda run: False) -> Iterator[None]:
         """Raise DRIFT for the jobs whose requirements have been overdue in several checks. A miss has its own alert.
 
         A job for which `is_held` is true is waiting for Finality itself, so it does not start to drift.
@@ -98,12 +102,12 @@ class OpenJobAlerts:
         if results:
             self._update_probe_alerts()
 
-    def figures(self) -> list[Figure]:
+    def metrics(self) -> list[MetricSample]:
         """The number of jobs or probes behind each kind of alert."""
         return [
-            Figure("finality_drifting_jobs", len(self._drifting)),
-            Figure("finality_at_risk_jobs", self._at_risk),
-            Figure("finality_failing_probes", len(self._failing_probes)),
+            MetricSample("finality_drifting_jobs", len(self._drifting)),
+            MetricSample("finality_at_risk_jobs", self._at_risk),
+            MetricSample("finality_failing_probes", len(self._failing_probes)),
         ]
 
     def _update_probe_alerts(self) -> None:
@@ -114,7 +118,7 @@ class OpenJobAlerts:
                 self._raise("PROBE", row, f"its probe says: {error}", error)
         self._alerting.only("PROBE", affected)
 
-    def _is_watched(self, run: Run) -> bool:
+    def _is_watched(self, run: StoredRun) -> bool:
         return HISTORY not in run.marks and not self._alerting.registry.dismissal(run)
 
     def _raise(self, cause: str, row: Row, text: str, gist: str = "") -> None:

@@ -17,7 +17,7 @@ from finality.features.alerts.version_4_attempts.corrections import awaits_check
 from finality.index.missed_slots import void_slots
 from finality.index.read_index import IndexReader, Row
 from finality.index.recoveries import RunStanding, find_recovery, standing_jobs, standing_of_job
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.series_members import is_placeholder_key
 from finality.index.timeline.records import Success
 from finality.index.timeline.standing import recovers
@@ -30,7 +30,7 @@ _AT_ONCE = 200
 _MIN_MEMORY_MS = 86_400_000  # The state machine remembers a finished job for at least this long.
 
 
-def is_earlier_run(miss: Miss, run: Run) -> bool:
+def is_earlier_run(miss: Miss, run: StoredRun) -> bool:
     """Whether a record is about an earlier run with the same key."""
     is_forgotten = min(run.appeared, run.time_ns) // 10**6 > miss.missed + _MIN_MEMORY_MS
     return is_forgotten and not (miss.is_open or miss.is_provisional or is_placeholder_key(run.job))
@@ -61,7 +61,7 @@ class Reconciler:
             facts = own._replace(member=facts.member)
         return self._jobs.ask(find_recovery, miss.tenant, miss.series, miss.contract, facts)
 
-    def follow(self, run: Run) -> None:
+    def follow(self, run: StoredRun) -> None:
         """Compare the records that a job's new entry can affect: its own, and those that it recovers or had
         recovered.
         """
@@ -114,7 +114,7 @@ class Reconciler:
         if miss.why not in ("", "recovered", "repaired") or outbox.misses.all.get(miss.key) is not miss:
             return
         found = self._run_of(miss)
-        run = found.row.run if found else Run()
+        run = found.row.run if found else StoredRun()
         if found and found.verdict.is_void:
             outbox.end([] if miss.why else [miss], "recovered", self._alerting.now())
         elif found and run.outcome and found.verdict.miss is None and (is_checked or not awaits_check(run)):

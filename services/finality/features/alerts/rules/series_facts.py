@@ -8,7 +8,7 @@ from finality.features.series.rename_detection import successor_of
 from finality.index.find_runs import RunQuery
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader, Row
-from finality.index.runs import LATEST, Run
+from finality.index.runs import LATEST, StoredRun
 from finality.index.series_members import Activity
 from finality.index.timeline.records import MissFacts, Success
 from finality.index.timeline.standing import streak_of
@@ -38,7 +38,7 @@ class SeriesFacts:
             self._latest[key] = rows[0] if rows else None
         return self._latest[key]
 
-    def successor(self, tenant: str, subject: Run) -> str:
+    def successor(self, tenant: str, subject: StoredRun) -> str:
         """If `subject` is a missed slot, return the name of a new series that runs in place of its series, or ""."""
         if subject.reason != "NEVER_BEGAN" or not subject.group:
             return ""
@@ -58,7 +58,7 @@ class SeriesFacts:
             self._recurring[tenant, series] = Activity.of(latest_start, LATEST).third_day > 0
         return self._recurring[tenant, series]
 
-    def streak(self, subject: Run, miss: MissFacts, needed: int, will_miss: Callable[[str], bool]) -> int:
+    def streak(self, subject: StoredRun, miss: MissFacts, needed: int, will_miss: Callable[[str], bool]) -> int:
         """Return the length of the streak of consecutive missed runs that includes `subject`.
 
         `will_miss` says whether a job's miss is certain although its outcome still waits for an action.

@@ -17,7 +17,7 @@ from finality.features.series.overview import named_series
 from finality.index.find_runs import RunQuery
 from finality.index.indexed_runs import IndexedRuns
 from finality.index.read_index import IndexReader, Row
-from finality.index.runs import LATEST, Run
+from finality.index.runs import LATEST, StoredRun
 
 __all__ = ["Upstream", "upstream_of"]
 
@@ -33,19 +33,24 @@ class Upstream(NamedTuple):
 
 
 def upstream_of(
-    subject: Run, jobs: IndexReader, contract_of: Callable[[Run], Contract | None], applied: Sequence[Contract] = ()
+    subject: StoredRun,
+    jobs: IndexReader,
+    contract_of: Callable[[StoredRun], Contract | None],
+    applied: Sequence[Contract] = (),
 ) -> list[Upstream]:
     """Return the chain of missed or unfinished upstream runs that explains a run's miss, farthest first.
 
     If there are several chains, the one with the earliest miss is chosen. `applied` has the contracts in force, for
     a series that has no run under a contract yet.
     """
-    history, visited = IndexedRuns(jobs), {subject.group}
+    history = IndexedRuns(jobs)
+    visited = {subject.group}
 
-    def chain(run: Run, contract: Contract | None) -> list[Upstream]:
+    def chain(run: StoredRun, contract: Contract | None) -> list[Upstream]:
         if contract is None or contract.terms is None:
             return []
-        zone, chains = contract.expect.zone if contract.expect else "UTC", []
+        zone = contract.expect.zone if contract.expect else "UTC"
+        chains = []
         run.created = run.created or str(run.began)  # A skipped run may have only an end.
         for item, term in contract.terms.after.items():
             if term.series not in visited and len(visited) < _MAX_SERIES:
@@ -62,7 +67,7 @@ def upstream_of(
                     chains.append([*behind_absent(run, term), Upstream(term.series, None)])
         return min(filter(None, chains), key=_earliest_miss, default=[])
 
-    def is_still_absent(certified: Finding, run: Run, term: After, zone: str) -> bool:
+    def is_still_absent(certified: Finding, run: StoredRun, term: After, zone: str) -> bool:
         """Whether the upstream series has started no run since the period began, so that a new search is
         unnecessary.
         """
@@ -70,12 +75,13 @@ def upstream_of(
             return False
         return not jobs.run_keys(RunQuery(run.tenant, 1, term.series, since=period_start(run, term, zone)))
 
-    def behind_absent(run: Run, term: After) -> list[Upstream]:
+    def behind_absent(run: StoredRun, term: After) -> list[Upstream]:
         """Return the chain of causes behind an upstream run that never started.
 
         It was due at any time in the term's period.
         """
-        last, before = latest(run, term.series), set(visited)
+        last = latest(run, term.series)
+        before = set(visited)
         contract = (contract_of(last.run) if last else None) or _contract_naming(run.tenant, term.series, applied)
         found = chain(run, contract)
         if found and found[0].row is None and term.within:
@@ -85,10 +91,10 @@ def upstream_of(
             return earlier if not _earliest_miss(earlier or found)[0] else found
         return found
 
-    def latest(run: Run, series: str) -> Row | None:
+    def latest(run: StoredRun, series: str) -> Row | None:
         return next(iter(jobs.runs(RunQuery(run.tenant, 1, series, until=run.began, newest_first=True))), None)
 
-    def through_settling(run: Run, series: str) -> list[Upstream]:
+    def through_settling(run: StoredRun, series: str) -> list[Upstream]:
         """Return the chain of causes through an upstream run that has ended but has no outcome yet.
 
         Such a run may not have its timestamps yet, so several recent ones are tried.

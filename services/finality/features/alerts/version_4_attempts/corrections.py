@@ -8,7 +8,7 @@ from finality.core.contracts.contract import Contract
 from finality.core.event import ENDED, MAX_TIME, Event
 from finality.features.alerts.version_4_attempts.judge import FindingsAt, last_result
 from finality.features.alerts.version_4_attempts.reports import Reports, order_of
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.series_members import is_placeholder_key
 from finality.index.timeline.adapter.earlier_results import EarlierResult
 from finality.index.timeline.adapter.version_4.attempt_metrics import (
@@ -23,19 +23,19 @@ __all__ = ["awaits_check", "correction", "may_hide_result", "reported_end", "rep
 _MAX_CORRECTIONS = 8  # Each takes up to five of a job's 64 metrics.
 
 
-def may_hide_result(run: Run) -> bool:
+def may_hide_result(run: StoredRun) -> bool:
     """Whether a run's retry was cancelled, and a report that has no entry could decide how the run counts."""
     if run.outcome != "CANCELLED" or (run.attempts or 1) == 1 or not run.stored or run.attempt_history:
         return False
     return not (run.reruns or run.is_rerun or is_placeholder_key(run.job))
 
 
-def awaits_check(run: Run) -> bool:
+def awaits_check(run: StoredRun) -> bool:
     """Whether a cancelled retry shows no miss, but its alert must not end until its reports have confirmed that."""
     return may_hide_result(run) and not run.miss and not (run.earlier is not None and run.earlier.clears_misses)
 
 
-def uncertified_failure(run: Run) -> EarlierResult | None:
+def uncertified_failure(run: StoredRun) -> EarlierResult | None:
     """Return the earlier failure that makes a run a miss, if no outcome says when it happened."""
     failure = run.standing_failure
     if failure is None or failure.outcome or failure.limit_ns or run.attempt_history or is_placeholder_key(run.job):
@@ -43,13 +43,13 @@ def uncertified_failure(run: Run) -> EarlierResult | None:
     return failure if failure.phase in ENDED else None
 
 
-def reporting_job(run: Run) -> str:
+def reporting_job(run: StoredRun) -> str:
     """Return the key under which a run's failure was reported. A rerun has a key of its own."""
     failure = run.standing_failure
     return run.reruns[: failure.reruns][-1] if failure is not None and failure.reruns and run.reruns else run.job
 
 
-def reported_end(run: Run, reports: Reports) -> int:
+def reported_end(run: StoredRun, reports: Reports) -> int:
     """Return when a run's uncertified failure happened, in ns, or 0 if its source has not said so."""
     failure = uncertified_failure(run)
     if failure is None:
@@ -61,7 +61,9 @@ def reported_end(run: Run, reports: Reports) -> int:
     return max(0, int(last.end or last.at or 0))
 
 
-def correction(run: Run, reports: Reports, contract: Contract | None, findings_at: FindingsAt) -> dict[str, Any] | None:
+def correction(
+    run: StoredRun, reports: Reports, contract: Contract | None, findings_at: FindingsAt
+) -> dict[str, Any] | None:
     """Return the event that completes a finished run's entry, or None if the entry is right."""
     if not (run.outcome and run.stored and reports.events) or reports.corrections >= _MAX_CORRECTIONS:
         return None
@@ -84,13 +86,13 @@ def correction(run: Run, reports: Reports, contract: Contract | None, findings_a
     return None
 
 
-def _was_cancelled(result: AttemptResult, run: Run, reports: Reports) -> bool:
+def _was_cancelled(result: AttemptResult, run: StoredRun, reports: Reports) -> bool:
     """Whether the source has since corrected the ending of this attempt to a cancellation."""
     events = reports.by_attempt(run.attempts or 1).get(result.attempt, ())
     return max(events, key=order_of, default=Event()).phase == "CANCELLED"
 
 
-def _is_news(result: AttemptResult, run: Run, known: AttemptResult | None) -> bool:
+def _is_news(result: AttemptResult, run: StoredRun, known: AttemptResult | None) -> bool:
     earlier = run.earlier
     if known is not None and encode_result(result, 0) == encode_result(known, 0):
         return False

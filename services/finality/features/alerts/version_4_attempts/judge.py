@@ -19,17 +19,19 @@ from finality.core.jobs.unmet_requirements import missed_deadline
 from finality.core.log.cross_run_evidence import Finding, Findings
 from finality.features.alerts.version_4_attempts.reports import FOLD_VERSION, Reports, time_of
 from finality.index.miss_definition import miss_cause
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.timeline.adapter.time_limits import missed_limit
 from finality.index.timeline.adapter.version_4.attempt_metrics import AttemptResult
 
 __all__ = ["FindingsAt", "last_result"]
 
-FindingsAt = Callable[[Run, Contract, int], dict[str, Finding]]  # the terms across runs that are decided by a time
+FindingsAt = Callable[
+    [StoredRun, Contract, int], dict[str, Finding]
+]  # the terms across runs that are decided by a time
 
 
 def last_result(
-    run: Run, reports: Reports, contract: Contract, findings_at: FindingsAt
+    run: StoredRun, reports: Reports, contract: Contract, findings_at: FindingsAt
 ) -> tuple[AttemptResult | None, str]:
     """Return the last success or miss before a run's latest attempt, and its error message."""
     attempts = run.attempts or 1
@@ -59,13 +61,13 @@ def last_result(
     return result, message
 
 
-def _merge(job: Job, events: list[Event], run: Run) -> None:
+def _merge(job: Job, events: list[Event], run: StoredRun) -> None:
     for event in events:
         may_be_fenced = bool(event.holder) and "LEASE_LOST" in run.marks
         job.merge(event, time_of(event), not may_be_fenced, FOLD_VERSION)
 
 
-def _has_first_report(run: Run, reports: Reports) -> bool:
+def _has_first_report(run: StoredRun, reports: Reports) -> bool:
     """Whether the input log still has the event that gave the run its creation time."""
     return not run.created or any(run.created in (event.created, event.at) for event in reports.events)
 
@@ -76,7 +78,7 @@ def _was_final(job: Job, time: int) -> bool:
     return job.phase in ENDED and (not settle or NO_TIME != job.end <= time - settle)
 
 
-def _as_run(job: Job, run: Run) -> Run:
+def _as_run(job: Job, run: StoredRun) -> StoredRun:
     """Return the run as the index would show it if the job became final now."""
     contract = job.contract
     expected = contract.expected
@@ -86,7 +88,7 @@ def _as_run(job: Job, run: Run) -> Run:
         expected, actual, delta = missed.beside(expected, actual, delta)
     described = {"name": run.name, "series": run.series, "labels": run.labels} | described_fields(job)
     return msgspec.structs.replace(
-        msgspec.convert(described, Run),
+        msgspec.convert(described, StoredRun),
         kind="outcome",
         job=run.job,
         contract=run.contract,
@@ -108,7 +110,7 @@ def _as_run(job: Job, run: Run) -> Run:
     )
 
 
-def _result(number: int, ended: Run, job: Job, retried: int, is_complete: bool) -> AttemptResult | None:
+def _result(number: int, ended: StoredRun, job: Job, retried: int, is_complete: bool) -> AttemptResult | None:
     """Return the result of an attempt, or None if it is neither a success nor a miss.
 
     Missing evidence counts only if the wait for it was over when the retry started. If some reports could not be read,

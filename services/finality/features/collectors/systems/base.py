@@ -10,7 +10,7 @@ import msgspec
 from finality.clock import rfc3339
 from finality.core.records import Headers
 
-__all__ = ["Box", "Pause", "RawRecord", "Run", "System", "Window", "iso_time", "json_record"]
+__all__ = ["Box", "ListedRun", "Pause", "RawRecord", "System", "Window", "iso_time", "json_record"]
 
 Box = dict[str, Any]
 Pause = Callable[[float, str], None]
@@ -32,7 +32,7 @@ class RawRecord(NamedTuple):
     headers: Headers = ()
 
 
-class Run(NamedTuple):
+class ListedRun(NamedTuple):
     """One run in a polled system's listing.
 
     `version` changes whenever the run does. `records` fetches the details, and is called only for a new version.
@@ -55,7 +55,7 @@ class System(Protocol):
     max_window_s: int
     lists_late: bool
 
-    def runs(self, window: Window) -> Iterator[Run]:
+    def runs(self, window: Window) -> Iterator[ListedRun]:
         """Yield at least the runs that changed in the window. Raises `DependencyError` if the listing is incomplete."""
 
 

@@ -14,7 +14,7 @@ from functools import partial
 import msgspec
 
 from finality.features.collectors.api import Api, NotFound
-from finality.features.collectors.systems.base import Box, RawRecord, Run, Window, iso_time, json_record
+from finality.features.collectors.systems.base import Box, ListedRun, RawRecord, Window, iso_time, json_record
 from finality.options import CollectorOptions
 from finality.sources.reading.payload import number_text, text_at
 
@@ -46,7 +46,7 @@ class GitHub:
         self._oldest = ""  # Runs that last changed before this time are not reported.
         self._ended: dict[str, tuple[str, str]] = {}  # the version and update time of each run that ended since then
 
-    def runs(self, window: Window) -> Iterator[Run]:
+    def runs(self, window: Window) -> Iterator[ListedRun]:
         """Yield the workflow runs that changed in the window.
 
         Ended runs are listed for a day, so that the poller can tell a late one from a known one.
@@ -63,7 +63,7 @@ class GitHub:
                     ended[run.ident] = run.version, text_at(box, "updated_at")
                 yield run
         for ident, (version, _) in earlier.items():
-            yield Run(ident, version, partial(self._records_by_id, ident))
+            yield ListedRun(ident, version, partial(self._records_by_id, ident))
         self._ended = earlier | ended
         if is_sweep:
             self._swept = window.start
@@ -88,10 +88,10 @@ class GitHub:
         except NotFound:
             return []  # The run was deleted.
 
-    def _run(self, repository: str, box: Box) -> Run:
+    def _run(self, repository: str, box: Box) -> ListedRun:
         version = repr([box.get(name) for name in ("run_attempt", "status", "conclusion", "updated_at")])
         ident = f"{repository}/{number_text(box.get('id'))}"
-        return Run(ident, version, partial(self._records, repository, box), text_at(box, "status") != "completed")
+        return ListedRun(ident, version, partial(self._records, repository, box), text_at(box, "status") != "completed")
 
     def _records_by_id(self, ident: str) -> Iterator[RawRecord]:
         for box in self._by_id(ident):

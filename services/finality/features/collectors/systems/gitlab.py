@@ -15,7 +15,7 @@ from urllib.parse import quote
 import msgspec
 
 from finality.features.collectors.api import Api, NotFound
-from finality.features.collectors.systems.base import Box, RawRecord, Run, Window, iso_time, json_record
+from finality.features.collectors.systems.base import Box, ListedRun, RawRecord, Window, iso_time, json_record
 from finality.options import CollectorOptions
 from finality.sources.gitlab import SOURCE_BRANCH
 from finality.sources.reading.payload import count_of, text_at
@@ -46,7 +46,7 @@ class GitLab:
         self._projects = options.watch
         self._api = api
 
-    def runs(self, window: Window) -> Iterator[Run]:
+    def runs(self, window: Window) -> Iterator[ListedRun]:
         """Yield the pipelines that were updated since the window's start.
 
         The listing has no upper bound, so no pipeline leaves it and shifts the pages.
@@ -58,7 +58,7 @@ class GitLab:
                 for page in self._api.pages(path, query | children, list[_Listed]):
                     for row in page:
                         records = partial(self._records, project, f"{path}/{row.id}")
-                        yield Run(str(row.id), f"{row.status} {row.updated_at}", records)
+                        yield ListedRun(str(row.id), f"{row.status} {row.updated_at}", records)
 
     def _records(self, project: str, path: str) -> Iterator[RawRecord]:
         try:
@@ -91,7 +91,8 @@ class GitLab:
 
 def _reduced(job: Box) -> Box:
     """The fields of a job that the source reads."""
-    runner, user = text_at(job, "runner", "description"), text_at(job, "user", "username")
+    runner = text_at(job, "runner", "description")
+    user = text_at(job, "user", "username")
     return {name: job.get(name) for name in _JOB_FIELDS} | {
         "runner": {"description": runner},
         "user": {"username": user},

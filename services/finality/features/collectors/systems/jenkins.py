@@ -13,7 +13,7 @@ import msgspec
 
 from finality.core.errors import DependencyError
 from finality.features.collectors.api import MAX_PAGES, Api, NotFound
-from finality.features.collectors.systems.base import Box, Run, Window, json_record
+from finality.features.collectors.systems.base import Box, ListedRun, Window, json_record
 from finality.options import CollectorOptions
 from finality.sources.reading.payload import count_of, number_text
 
@@ -53,11 +53,12 @@ class Jenkins:
         self._api = api
         self._search_s = _FIRST_SEARCH_S
 
-    def runs(self, window: Window) -> Iterator[Run]:
+    def runs(self, window: Window) -> Iterator[ListedRun]:
         """Yield the builds that are running or ended since the window's start, and those that were unfinished
         before.
         """
-        oldest_ms, missing = (window.start - self._search_s) * 1000, set(window.unfinished)
+        oldest_ms = (window.start - self._search_s) * 1000
+        missing = set(window.unfinished)
         for root in self._roots:
             for job in self._jobs(root.strip("/"), oldest_ms, 0):
                 for build in self._builds(job, oldest_ms):
@@ -97,10 +98,10 @@ class Jenkins:
         raise DependencyError(f"job {job} has more than {MAX_PAGES * _PAGE} recent builds; shorten backfill")
 
 
-def _run(job: str, build: Box) -> Run:
+def _run(job: str, build: Box) -> ListedRun:
     is_running = build.get("building") is True
     version = "running" if is_running else repr(build.get("result"))
-    return Run(f"{job}/{number_text(build.get('number'))}", version, lambda: [json_record(build)], is_running)
+    return ListedRun(f"{job}/{number_text(build.get('number'))}", version, lambda: [json_record(build)], is_running)
 
 
 def _path(full_name: str) -> str:

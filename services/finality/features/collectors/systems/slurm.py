@@ -18,7 +18,7 @@ from contextlib import suppress
 from functools import partial
 
 from finality.core.errors import DependencyError
-from finality.features.collectors.systems.base import RawRecord, Run, Window
+from finality.features.collectors.systems.base import ListedRun, RawRecord, Window
 from finality.options import CollectorOptions
 from finality.sources.slurm.rows import COLUMNS_HEADER
 from finality.sources.slurm.scrontab_runs import RESUBMISSION_S, RUN_HEADER, RecurringRuns, has_cron_start
@@ -47,7 +47,7 @@ class Slurm:
         self._command = options.command or ("sacct",)
         self._clusters = options.watch
 
-    def runs(self, window: Window) -> Iterator[Run]:
+    def runs(self, window: Window) -> Iterator[ListedRun]:
         """Yield the jobs that were eligible to run in the window, and those that were still waiting at the
         last poll.
         """
@@ -67,7 +67,7 @@ class Slurm:
             # A job's elapsed time grows in every poll, so it is not part of the version.
             version = repr([(cells[0], *cells[3:8]) for cells in rows])
             latest = max(reversed(rows), key=lambda cells: cells[4])
-            yield Run(ident, version, partial(_records, rows, runs.get(ident, {})), latest[3] in _WAITING)
+            yield ListedRun(ident, version, partial(_records, rows, runs.get(ident, {})), latest[3] in _WAITING)
 
     def _recurring_runs(self, jobs: dict[str, list[list[bytes]]]) -> dict[str, dict[bytes, str]]:
         """Identify the run of each submission of jobs that may come from `scrontab`. That needs the preceding row."""
@@ -84,7 +84,8 @@ class Slurm:
                 chosen = ",".join(numbers[first : first + _IDS_PER_CALL])
                 selection = [f"--clusters={cluster}", f"--jobs={chosen}", f"--starttime={start}", "--endtime=now"]
                 for ident, rows in self._jobs(selection).items():
-                    runs, ordered = RecurringRuns(), sorted([*rows, *jobs.get(ident, ())], key=lambda cells: cells[4])
+                    runs = RecurringRuns()
+                    ordered = sorted([*rows, *jobs.get(ident, ())], key=lambda cells: cells[4])
                     found[ident] = {cells[4]: runs.run_of(_named(cells)) for cells in ordered}
         return found
 
@@ -156,7 +157,9 @@ def _output(command: Sequence[str]) -> bytes:
 def _read(process: subprocess.Popen[bytes], name: str) -> tuple[bytes, bytes]:
     assert process.stdout is not None
     assert process.stderr is not None
-    output, errors, deadline = bytearray(), bytearray(), time.monotonic() + _TIMEOUT_S
+    output = bytearray()
+    errors = bytearray()
+    deadline = time.monotonic() + _TIMEOUT_S
     with selectors.DefaultSelector() as selector:
         selector.register(process.stdout, selectors.EVENT_READ, output)
         selector.register(process.stderr, selectors.EVENT_READ, errors)

@@ -20,7 +20,7 @@ from urllib.parse import quote
 import msgspec
 
 from finality.features.collectors.api import MAX_PAGES, Api, NotFound, TooLarge
-from finality.features.collectors.systems.base import Box, RawRecord, Run, Window, iso_time, json_record
+from finality.features.collectors.systems.base import Box, ListedRun, RawRecord, Window, iso_time, json_record
 from finality.options import CollectorOptions
 from finality.sources.reading.payload import object_at, text_at
 
@@ -89,7 +89,7 @@ class Temporal:
         self._namespaces = options.watch or ("default",)
         self._api = api
 
-    def runs(self, window: Window) -> Iterator[Run]:
+    def runs(self, window: Window) -> Iterator[ListedRun]:
         """Yield the workflow runs that closed in the window, or that started in it and are still running."""
         between = f'BETWEEN "{iso_time(window.start)}" AND "{iso_time(window.end)}"'
         for namespace in self._namespaces:
@@ -97,7 +97,7 @@ class Temporal:
             for query in (f'StartTime {between} AND ExecutionStatus = "Running"', f"CloseTime {between}"):
                 for page in self._pages(path, {"query": query, "pageSize": 500}, _Listing):
                     for row in page.executions:
-                        yield Run(row.execution.run_id, row.status, partial(self._history, path, row))
+                        yield ListedRun(row.execution.run_id, row.status, partial(self._history, path, row))
 
     def _history(self, workflows: str, row: _Listed) -> list[RawRecord]:
         run = row.execution
@@ -146,7 +146,8 @@ def _fitted(events: list[Box]) -> RawRecord:
 
 def _summary(row: _Listed) -> RawRecord:
     """Build the first and the last event of a run from its entry in the listing."""
-    run, word = row.execution, row.status.removeprefix("WORKFLOW_EXECUTION_STATUS_")
+    run = row.execution
+    word = row.status.removeprefix("WORKFLOW_EXECUTION_STATUS_")
     is_child = bool(row.parent_execution)
     started = {
         "originalExecutionRunId": run.run_id,

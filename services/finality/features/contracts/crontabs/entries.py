@@ -20,8 +20,8 @@ from finality.features.contracts.crontabs.roles import is_known_command
 
 __all__ = ["Entry", "Unread", "read_entries", "read_text"]
 
-_MOST_BYTES = 1 << 20
-_MOST_DELAY_MINUTES = 1_440  # cronie ignores a larger RANDOM_DELAY.
+_MAX_BYTES = 1 << 20
+_MAX_DELAY_MINUTES = 1_440  # cronie ignores a larger RANDOM_DELAY.
 # A single CR ends a line only if another can start there. Otherwise it is part of a command, as in `tr -d '^M'`.
 _LINE_END = re.compile(r"\r?\n|\r(?=[ \t]{0,80}(?:[\r\n#@*~0-9-]|\w{1,80} ?=|\Z))")
 _SETTING = re.compile(r"([A-Za-z_]\w*)[ \t]*=[ \t]*(.*)")
@@ -87,7 +87,9 @@ def read_entries(text: str, path: Path, has_users: bool) -> Iterator[Entry | Unr
             remarks = [] if has_users else _user_remarks(entry[3], is_guessed)
             schedule, delay_s = _earliest(entry[2].split(), settings["RANDOM_DELAY"], remarks)
             head = line[: -len(command)]
-            shell, zone, search_path = settings["SHELL"], settings["CRON_TZ"], settings["PATH"]
+            shell = settings["SHELL"]
+            zone = settings["CRON_TZ"]
+            search_path = settings["PATH"]
             yield Entry(number, head, schedule, command, shell, zone, search_path, delay_s, remarks)
 
 
@@ -95,13 +97,13 @@ def read_text(path: Path) -> str:
     """Read a crontab, or standard input for `-`. Raises `UsageError` for a bad file."""
     try:
         if str(path) == "-":
-            content = sys.stdin.buffer.read(_MOST_BYTES + 1)
+            content = sys.stdin.buffer.read(_MAX_BYTES + 1)
         else:
             with path.open("rb") as file:
-                content = file.read(_MOST_BYTES + 1)
+                content = file.read(_MAX_BYTES + 1)
     except OSError as error:
         raise UsageError(f"--crontab {path} cannot be read: {error.strerror}; name a file, or - for input") from None
-    if len(content) > _MOST_BYTES:
+    if len(content) > _MAX_BYTES:
         raise UsageError(f"--crontab {path} is larger than 1 MiB; split it")
     if content.startswith((BOM_UTF16_LE, BOM_UTF16_BE)):
         raise UsageError(f"--crontab {path} is in UTF-16, which cron cannot read; save it as UTF-8")
@@ -147,7 +149,7 @@ def _earliest(fields: list[str], random_delay: str, remarks: list[str]) -> tuple
             remarks.append(f"Cron picks a random time from {fields[at]}, so the grace period covers that range.")
             fields[at] = span[1] or "0"
             delay_s += (int(span[2] or last) - int(fields[at])) * unit_s
-    is_valid = re.fullmatch("[0-9]{1,4}", random_delay) and 0 < int(random_delay) <= _MOST_DELAY_MINUTES
+    is_valid = re.fullmatch("[0-9]{1,4}", random_delay) and 0 < int(random_delay) <= _MAX_DELAY_MINUTES
     if is_valid and fields != ["@reboot"]:
         remarks.append(f"The grace period includes the {int(random_delay)} minutes of RANDOM_DELAY.")
         delay_s += 60 * int(random_delay)

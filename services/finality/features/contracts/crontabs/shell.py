@@ -29,7 +29,7 @@ _CONSTRUCTS = {"negated_command": "'!'", "heredoc_redirect": "a here-document", 
 _ARITHMETIC = re.compile(r"\$\(\(.*?\)\)")
 _BRACKET = re.compile(r"(?<![^\s;&|(`])\[(?=\s)")
 _FOR_BRACKET = "@"
-_MOST_DEPTH = 16
+_MAX_DEPTH = 16
 
 
 class Unparsed(Exception):
@@ -106,7 +106,7 @@ def _parts(parent: Node) -> Iterator[Node]:
 
 
 def _commands(parent: Node, depth: int) -> list[Command]:
-    if depth > _MOST_DEPTH:
+    if depth > _MAX_DEPTH:
         raise Unparsed("too many nested groups")
     found: list[Command] = []
     for node in _parts(parent):

@@ -7,7 +7,7 @@ from collections import Counter
 from pathlib import Path
 
 from finality.core.contracts.quantity import parse_duration
-from finality.features.contracts.admission import MOST
+from finality.features.contracts.admission import MAX_TENANT_CONTRACTS
 from finality.features.contracts.crontabs.entries import Entry, Unread, read_entries, read_text
 from finality.features.contracts.crontabs.names import UNNAMED, name_of
 from finality.features.contracts.crontabs.shell import Unparsed, parse_line, split_comment
@@ -54,12 +54,12 @@ def suggest_from_crontab(path: Path, tenant: str, zone: str, has_users: bool = F
     if "\r" in text:
         found.notes.append("the crontab has CR characters, but only LF ends a line for cron; save it with LF line ends")
     for entry in read_entries(text, path, has_users):
-        draft: Draft | str = f"a tenant can have at most {MOST:,} contracts"
+        draft: Draft | str = f"a tenant can have at most {MAX_TENANT_CONTRACTS:,} contracts"
         if isinstance(entry, Unread):
             draft = entry.reason
         elif len(entry.command.encode()) > _LONGEST_COMMAND:
             draft = _TOO_LONG
-        elif len(drafts) < MOST:
+        elif len(drafts) < MAX_TENANT_CONTRACTS:
             draft = _draft(entry, tenant, zone, taken, stems)
         if isinstance(draft, Draft) and draft.series in drafts:
             draft = f"an earlier line has the series {draft.series}; give each line its own --name"

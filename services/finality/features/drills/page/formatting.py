@@ -46,7 +46,8 @@ def duration(ms: int | None) -> str:
     """Format milliseconds without rounding, because a goal that is missed by 40 ms must not look met."""
     if ms is None:
         return UNKNOWN
-    sign, ms = ("−" if ms < 0 else ""), abs(ms)
+    sign = "−" if ms < 0 else ""
+    ms = abs(ms)
     if 0 < ms < 1000:
         return f"{sign}{ms}{_TIED}ms"
     minutes, rest = divmod(ms, 60_000)

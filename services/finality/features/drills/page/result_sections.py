@@ -41,7 +41,9 @@ def not_copied(report: Mapping[str, Any]) -> Element:
 
 def jobs(report: Mapping[str, Any]) -> Element:
     """Render the section that compares job outcomes with the expected ones."""
-    wrong, doubled, all_jobs = report["wrong"], report["doubled"], plural(report["load"]["jobs"], "job")
+    wrong = report["wrong"]
+    doubled = report["doubled"]
+    all_jobs = plural(report["load"]["jobs"], "job")
     if report["ground"]["real"]:
         said = "The drill used real jobs, so their expected outcomes are not known."
     elif wrong is None:
@@ -83,7 +85,8 @@ def settings(report: Mapping[str, Any]) -> Element:
 
 def clean_up(report: Mapping[str, Any]) -> Element:
     """Render the section on leftover resources, and on changes outside the drill's namespace."""
-    real, space = report["ground"]["real"], users(report["ground"]["namespace"])
+    real = report["ground"]["real"]
+    space = users(report["ground"]["namespace"])
     if real:
         where: list[Part] = [
             "The drill ran in the production namespace ",

@@ -17,7 +17,9 @@ from finality.formats.markup import Part, element, section, table, users
 __all__ = ["rates"]
 
 _STEPS = 240  # the maximum number of steps in a chart
-_TOP, _HIGH = 22, 120  # pixels
+# pixels
+_TOP = 22
+_HIGH = 120
 _UNITS = 1000  # the width and height of a path's coordinate system, which is stretched to the chart
 
 

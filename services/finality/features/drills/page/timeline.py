@@ -45,7 +45,8 @@ def marks_of(report: Mapping[str, Any]) -> list[Mark]:
 
 def timeline(report: Mapping[str, Any]) -> Element:
     """Render the timeline section: the overview, the table of marks and the detailed charts."""
-    began, marks = report["began"], marks_of(report)
+    began = report["began"]
+    marks = marks_of(report)
     rows: list[list[Part]] = [
         [mark.sign, clock_of(mark.at), duration(mark.at - began), mark.kind, element("span", *mark.what)]
         for mark in marks
@@ -64,7 +65,8 @@ def timeline(report: Mapping[str, Any]) -> Element:
 
 
 def _whole(report: Mapping[str, Any], marks: Sequence[Mark]) -> Element:
-    began, span = report["began"], max(report["ended"] - report["began"], 1)
+    began = report["began"]
+    span = max(report["ended"] - report["began"], 1)
     numbers = sorted({row["partition"] for takeover in report["takeovers"] for row in takeover["partitions"]})
     placed, rows = _placed(marks, began, span)
     top = rows * _MARK + 6
@@ -117,7 +119,8 @@ def _near(number: int, takeover: Mapping[str, Any], ended: int) -> Element:
 def _range(times: Sequence[int], partitions: int) -> str:
     if not times:
         return f"{UNKNOWN} in all {partitions}" if partitions > 1 else UNKNOWN
-    first, last = duration(min(times)), duration(max(times))
+    first = duration(min(times))
+    last = duration(max(times))
     after = f"after {first}" if first == last else f"after {first} to {last}"
     others = f", {UNKNOWN} in {partitions - len(times)}" if len(times) < partitions else ""
     return f"{len(times)} of {plural(partitions, 'partition')} {after}{others}"

@@ -46,7 +46,8 @@ def _head(report: Mapping[str, Any]) -> Element:
 
 
 def _top(report: Mapping[str, Any]) -> Element:
-    ground, load = report["ground"], report["load"]
+    ground = report["ground"]
+    load = report["load"]
     servers = "local servers started for the drill" if ground["servers"] == "stack" else "the configured clusters"
     killed = "its brokers too" if ground["killed"] == "brokers" else "Finality's services only"
     jobs = "real jobs" if ground["real"] else plural(load["jobs"], "job")

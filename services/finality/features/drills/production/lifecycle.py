@@ -15,7 +15,7 @@ from typing import Any
 from finality.core.errors import DependencyError, Failed, FinalityError
 from finality.core.log.accept_input import Home
 from finality.features.drills.journal import Journal
-from finality.features.drills.production.plan import PATIENCE_S, Move, Plan
+from finality.features.drills.production.plan import TIMEOUT_S, Move, Plan
 from finality.features.drills.production.save_source_records import (
     Places,
     ends_of,
@@ -37,7 +37,7 @@ from finality.site.open_site import open_site
 from finality.site.takeover import TakeoverRequest, take_over
 from finality.site.takeover.failback import fail_back
 from finality.site.takeover.failback_steps import FailbackSteps
-from finality.verify.drill_report.read_report_folder import MOST_BYTES, MOST_LINES
+from finality.verify.drill_report.read_report_folder import MAX_BYTES, MAX_LINES
 
 __all__ = ["Steps", "conduct_real", "readiness_problems"]
 
@@ -119,7 +119,7 @@ class _Drill:
         for site in self._context.sites:
             trouble = self._keep(site, steps.ends, written) or trouble
         self._look("after")
-        if sum([row.lines for row in written]) > MOST_LINES or sum([row.size for row in written]) > MOST_BYTES:
+        if sum([row.lines for row in written]) > MAX_LINES or sum([row.size for row in written]) > MAX_BYTES:
             trouble = trouble or "more records came than a report may hold: 'finality drills verify' will reject them"
         return trouble
 
@@ -230,12 +230,12 @@ class Steps:
         self._journal.tell(f"asking {move.to} to take over from {old}")
         if move.is_return:
             progress = ProgressLines(self._journal.tell)
-            way = FailbackSteps(self._context, move.to, PATIENCE_S, self._lead, creates=False, progress=progress)
+            way = FailbackSteps(self._context, move.to, TIMEOUT_S, self._lead, creates=False, progress=progress)
             fail_back(way, self._say)
         else:
             trouble = self._wait(lambda: self._refusal(move.to))
             if trouble:
-                raise Failed(f"{move.to} could not take over within {PATIENCE_S / 60:.0f} minutes: {trouble}")
+                raise Failed(f"{move.to} could not take over within {TIMEOUT_S / 60:.0f} minutes: {trouble}")
             self._lead(Home(move.to, 0))
         self.leads = move.to
         self._ask_for("from now on", f"ingest --site {move.to}", f"copier --from {move.to} --site {old}")
@@ -247,7 +247,7 @@ class Steps:
             self._say(f"  start: finality run {words}")
 
     def _lead(self, home: Home) -> None:
-        take_over(self._context, TakeoverRequest(planned=True, forced=False, to=home.site), PATIENCE_S, self._say)
+        take_over(self._context, TakeoverRequest(planned=True, forced=False, to=home.site), TIMEOUT_S, self._say)
 
     def _refusal(self, to: str) -> str:
         """Return why a switchover would be rejected now, or ""."""
@@ -264,12 +264,12 @@ class Steps:
 
         Each new result is printed.
         """
-        deadline = time.monotonic() + PATIENCE_S
+        deadline = time.monotonic() + TIMEOUT_S
         known = ""
         while (answer := trouble()) and time.monotonic() < deadline:
             if _NUMBER.sub("", answer) != known:
                 known = _NUMBER.sub("", answer)
-                self._say(f"{answer}; waiting up to {PATIENCE_S / 60:.0f} minutes")
+                self._say(f"{answer}; waiting up to {TIMEOUT_S / 60:.0f} minutes")
             time.sleep(_LOOK_S)
         return answer
 

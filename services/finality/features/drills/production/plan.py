@@ -19,9 +19,9 @@ from finality.site.takeover import TakeoverRequest, take_over
 from finality.site.takeover.failback import fail_back
 from finality.site.takeover.failback_steps import FailbackSteps
 
-__all__ = ["PATIENCE_S", "Move", "Plan", "moves_of", "plan_of", "require_harmless"]
+__all__ = ["TIMEOUT_S", "Move", "Plan", "moves_of", "plan_of", "require_harmless"]
 
-PATIENCE_S = 600.0  # how long the drill waits for operators to start a service
+TIMEOUT_S = 600.0  # how long the drill waits for operators to start a service
 
 
 class Move(NamedTuple):
@@ -56,7 +56,7 @@ class Plan(NamedTuple):
             f"{self.first} is active now; the active role will move from {way}. {self.moves[0].to} is ready to take "
             "over",
             "your services and jobs keep running; the drill lists any service that you must start, and waits up to "
-            f"{PATIENCE_S / 60:.0f} minutes each time",
+            f"{TIMEOUT_S / 60:.0f} minutes each time",
             f"the report will contain {self.extent}, including keys and payloads of real jobs",
         ]
 

@@ -24,11 +24,11 @@ from finality.kafka.load_state import Accepted, accepted_of, begins_with_seed
 from finality.kafka.snapshots_topic import read_checkpoint
 from finality.settings import Context
 from finality.site.open_site import OpenSite, open_site
-from finality.verify.drill_report.read_report_folder import MOST_LINES
+from finality.verify.drill_report.read_report_folder import MAX_LINES
 
-__all__ = ["MOST_WHOLE", "Extent", "Place", "extent_of", "keep_logs", "require_room"]
+__all__ = ["MAX_RECOMPUTED_RECORDS", "Extent", "Place", "extent_of", "keep_logs", "require_room"]
 
-MOST_WHOLE = 500_000  # the most records to recompute, which takes minutes
+MAX_RECOMPUTED_RECORDS = 500_000  # the most records to recompute, which takes minutes
 _TRIES = 3
 _KINDS = ("log", "input")
 _RECORD = 500  # a generous estimate of a record's compressed size in bytes
@@ -70,7 +70,7 @@ def extent_of(context: Context, last: str = "") -> Extent:
     sites = [open_site(context, name) for name in context.sites]
     ends = {(site.name, kind): end_offsets(site.kafka, site.names.topic(kind)) for site in sites for kind in _KINDS}
     total = sum([sum(offsets.values()) for offsets in ends.values()])
-    if total <= MOST_WHOLE and all(map(_is_whole, sites)):
+    if total <= MAX_RECOMPUTED_RECORDS and all(map(_is_whole, sites)):
         return Extent({}, total)
     places = {}
     states = {}
@@ -94,7 +94,7 @@ def _checkpoints(site: OpenSite, place: Place) -> list[Snapshot]:
     for partition in sorted(place):
         for _ in range(_TRIES):
             snapshot = read_checkpoint(site.kafka, site.names, partition)
-            if not isinstance(snapshot, Snapshot) or items + snapshot.marker.items > MOST_WHOLE:
+            if not isinstance(snapshot, Snapshot) or items + snapshot.marker.items > MAX_RECOMPUTED_RECORDS:
                 return []
             place |= accepted_of(site.kafka, site.names, site.genesis_value, site.home, (partition,))
             if snapshot.marker.after == place[partition].input:
@@ -114,7 +114,7 @@ def _is_whole(site: OpenSite) -> bool:
 
 
 def _require_few(count: int) -> None:
-    if count > MOST_LINES // 2:  # The other half is reserved for records that arrive during the drill.
+    if count > MAX_LINES // 2:  # The other half is reserved for records that arrive during the drill.
         raise Failed(
             f"{count:,} records follow the last saved states, which is more than a report can hold; check that "
             "reconcilers are running at both sites, and retry later"

@@ -50,7 +50,10 @@ class NodeGuard:
     def __init__(
         self, client: Client, options: KubernetesOptions, notes: Notes, batch_job: Callable[[str, str], str]
     ) -> None:
-        self._client, self._options, self._notes, self._batch_job = client, options, notes, batch_job
+        self._client = client
+        self._options = options
+        self._notes = notes
+        self._batch_job = batch_job
         self._advises = options.guard == "advise"
         self._mark = sha256(f"{options.lease_namespace}/{options.lease}".encode()).hexdigest()[:16]
         self._acted_at: dict[str, int] = {}
@@ -93,7 +96,8 @@ class NodeGuard:
         node = self._client.find(NODES.path(name=name))
         if node is None:
             return
-        is_closed, is_ours = bool(node["spec"].get("unschedulable")), name in self.cordoned
+        is_closed = bool(node["spec"].get("unschedulable"))
+        is_ours = name in self.cordoned
         if is_closed != is_ours and not (self._advises and is_ours):
             return  # An operator has cordoned or uncordoned it, which the guard does not override.
         victims = sorted(self._victims(name), key=lambda victim: victim.pod["metadata"]["creationTimestamp"])
@@ -115,7 +119,8 @@ class NodeGuard:
                         yield _Victim(pod, job)
 
     def _cordon(self, node: Box, now: int) -> bool:
-        name, most = node["metadata"]["name"], self._options.max_cordoned
+        name = node["metadata"]["name"]
+        most = self._options.max_cordoned
         if len(self.cordoned) >= most:
             self._decide("", name, "spare", f"Memory is short, but max_cordoned allows only {most} at a time.", now)
             return False
@@ -137,7 +142,8 @@ class NodeGuard:
 
     def _evict(self, victim: _Victim, node: str, now: int) -> bool:
         metadata = victim.pod["metadata"]
-        name, namespace = metadata["name"], metadata["namespace"]
+        name = metadata["name"]
+        namespace = metadata["namespace"]
         options = {"preconditions": {"uid": metadata["uid"]}} | ({"dryRun": ["All"]} if self._advises else {})
         body = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}, "deleteOptions": options}
         try:
@@ -159,7 +165,8 @@ class NodeGuard:
 
     def _record(self, job: str, node: str, decision: Intervention) -> None:
         """Store and log a decision. A refusal or an advised eviction that repeats within ten minutes is stored once."""
-        ident, now = interventions_id(job, node, "controller"), decision.at * 10**6
+        ident = interventions_id(job, node, "controller")
+        now = decision.at * 10**6
         known = INTERVENTIONS.get(self._notes, ident, now)
         earlier = known.decisions if known else ()
         recent = [(one.action, one.reason) for one in earlier if decision.at - one.at < 600_000]

@@ -10,14 +10,15 @@ import msgspec
 
 from finality.core.contracts.contract import Contract
 from finality.features.topics.interfaces.compatibility_rules import BREAK, UNCHECKED
-from finality.features.topics.interfaces.impact import Finding
+from finality.features.topics.interfaces.impact import FieldProblem
 from finality.features.topics.interfaces.mapping_reads import layers_of
 from finality.sources.declared.schema import SourceDocument
 
 __all__ = ["Affected", "affected_contracts"]
 
 _EVERY_JOB = ("spec", "topics", "each", "where", "types", "id", "kind", "phase")
-_RUN_TIME, _LATENCY = ("startedAt", "endedAt", "duration", "at"), ("createdAt", "endedAt", "duration", "at")
+_RUN_TIME = ("startedAt", "endedAt", "duration", "at")
+_LATENCY = ("createdAt", "endedAt", "duration", "at")
 _VARIABLES = {
     **{"phase": (), "fenced": ("holder", "lease"), "attempts": ("attempt",), "retries": ("attempt",)},
     **{"run_time_ms": _RUN_TIME, "latency_ms": _LATENCY, "runTime": _RUN_TIME, "latency": _LATENCY},
@@ -43,11 +44,11 @@ class Affected(NamedTuple):
     contract: str
     term: str
     severity: str
-    finding: Finding
+    finding: FieldProblem
 
 
 def affected_contracts(
-    source: SourceDocument, findings: list[Finding], contracts: Iterable[Contract]
+    source: SourceDocument, findings: list[FieldProblem], contracts: Iterable[Contract]
 ) -> list[Affected]:
     """Return each contract that can select the Source's jobs and needs a field that a schema change breaks."""
     mapped = {use.field for layer in layers_of(source.spec) for use in layer.uses}
@@ -71,7 +72,7 @@ def affected_contracts(
     return found
 
 
-def _selected_value(spec: dict[str, Any], finding: Finding) -> Any:
+def _selected_value(spec: dict[str, Any], finding: FieldProblem) -> Any:
     selector = spec.get("selector") or {}
     wanted = {f"labels.{name}": value for name, value in (selector.get("labels") or {}).items()}
     return (wanted | {"name": selector.get("job"), "series": selector.get("series")}).get(finding.field)

@@ -20,7 +20,9 @@ from finality.sources.declared.values import lookup
 
 __all__ = ["BREAK", "UNCHECKED", "WARNING", "Problem", "judge", "listed", "unmapped"]
 
-BREAK, UNCHECKED, WARNING = "break", "unchecked", "warning"
+BREAK = "break"
+UNCHECKED = "unchecked"
+WARNING = "warning"
 _TIMES = ("at", "createdAt", "startedAt", "endedAt", "scheduledAt")
 _TEXTS = frozenset({"string", "date-time", LOCAL_TIME})
 _SAMPLES = {"date-time": "2026-05-04T03:02:01+00:00", LOCAL_TIME: "2026-05-04T03:02:01"}

@@ -74,10 +74,12 @@ def schema_interface(form: str, tree: Any, references: Mapping[str, Any]) -> Int
     """The interface of a single `avro` or `json-schema` schema. references: the schemas that it refers to, by name."""
     top = box(tree)
     if form == "avro":
-        node, title = avro_node(tree, references.values()), top.get("name", "")
+        node = avro_node(tree, references.values())
+        title = top.get("name", "")
     else:
         has_siblings = "/draft-0" not in str(top.get("$schema"))
-        node, title = Node(tree, Scope((tree,), dict(references), has_siblings)), top.get("title", "")
+        node = Node(tree, Scope((tree,), dict(references), has_siblings))
+        title = top.get("title", "")
     return Interface(form, f"{title!s:.200}", "", (Message("", node),))
 
 
@@ -131,7 +133,9 @@ def _message(name: str, message: Node, topic: str, rank: int) -> Message:
 
     stated = part("schemaFormat")
     form = stated.schema if stated and type(stated.schema) is str else ""
-    payload, headers, key = part("payload"), part("headers"), part("bindings", "kafka", "key")
+    payload = part("payload")
+    headers = part("headers")
+    key = part("bindings", "kafka", "key")
     body = _schema(payload or Node(True, message.scope), form)
     return Message(name, body, topic, rank, headers and _schema(headers, ""), key and _schema(key, form))
 

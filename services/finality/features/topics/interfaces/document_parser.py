@@ -47,7 +47,8 @@ def parse(text: str, where: str) -> Any:
         _check_size(tree)
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
-        place, problem = f"{where}:{mark.line + 1}" if mark else where, getattr(error, "problem", "invalid character")
+        place = f"{where}:{mark.line + 1}" if mark else where
+        problem = getattr(error, "problem", "invalid character")
         raise UsageError(f"{place} is neither JSON nor YAML ({problem}); correct it") from None
     except ValueError as error:
         raise UsageError(f"{where} {error}") from None
@@ -55,7 +56,8 @@ def parse(text: str, where: str) -> Any:
 
 
 def _check_size(tree: Any) -> None:
-    level, count = [tree], 0
+    level = [tree]
+    count = 0
     for _ in range(MAX_DEPTH):
         boxes = [one.values() if type(one) is dict else one for one in level if type(one) in (dict, list)]
         count += sum(map(len, boxes))

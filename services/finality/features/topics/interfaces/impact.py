@@ -20,12 +20,12 @@ from finality.features.topics.interfaces.shapes import TooComplex
 from finality.features.topics.interfaces.variants import Sorted, Variant
 from finality.sources.declared.schema import Spec
 
-__all__ = ["Finding", "Impact", "impact_of"]
+__all__ = ["FieldProblem", "Impact", "impact_of"]
 
 _ORDER = (BREAK, UNCHECKED, WARNING)
 
 
-class Finding(NamedTuple):
+class FieldProblem(NamedTuple):
     """A problem with one `field` of the mapping, which reads `path` in the record.
 
     `kinds` lists the affected job kinds, where "" means all.
@@ -47,7 +47,7 @@ class Impact(NamedTuple):
     `messages` names the messages that were compared. `supplied` has each (field, path) that the new version provides.
     """
 
-    findings: list[Finding]
+    findings: list[FieldProblem]
     messages: list[str]
     supplied: frozenset[tuple[str, str]] = frozenset()
 
@@ -63,8 +63,8 @@ def impact_of(spec: Spec, old: Interface | None, new: Interface, chosen: Collect
             merged[one[:3]] = merged.get(one[:3], frozenset()) | one.kinds
     except TooComplex as error:
         problem = Problem(UNCHECKED, "unreadable", f"was not checked, because {error}")
-        return Impact([Finding("spec", "the record", problem)], [])
-    findings = [Finding(*key, kinds) for key, kinds in merged.items()]
+        return Impact([FieldProblem("spec", "the record", problem)], [])
+    findings = [FieldProblem(*key, kinds) for key, kinds in merged.items()]
     findings.sort(key=lambda one: _ORDER.index(one.problem.severity))
     names = sorted({one.name for one in comparison.new.messages if one.name})
     return Impact(findings, names, frozenset(comparison.supplied))
@@ -72,33 +72,38 @@ def impact_of(spec: Spec, old: Interface | None, new: Interface, chosen: Collect
 
 class _Comparison:
     def __init__(self, spec: Spec, old: Interface | None, new: Interface, chosen: Collection[str]) -> None:
-        self._spec, self._layers, self._zone = spec, layers_of(spec), spec.zone or ""
+        self._spec = spec
+        self._layers = layers_of(spec)
+        self._zone = spec.zone or ""
         self._old = old and Sorted(old, spec, self._layers, chosen)
         self.new = Sorted(
             new, spec, self._layers, chosen, {one.name for one in self._old.messages} if self._old else ()
         )
         self.supplied: set[tuple[str, str]] = set()
 
-    def findings(self) -> Iterator[Finding]:
-        old, new = self._old, self.new
+    def findings(self) -> Iterator[FieldProblem]:
+        old = self._old
+        new = self.new
         has_channels = any(one.channel for one in new.messages) or not new.messages
         for channel in sorted(old.channels - new.channels) if old and has_channels else ():
-            yield Finding("topics", channel, Problem(BREAK, "removed", "is no longer a channel of the document"))
+            yield FieldProblem("topics", channel, Problem(BREAK, "removed", "is no longer a channel of the document"))
         if path := self._spec.each:
             before = old.at(old.records, path) if old else None
             if problem := judge(Use("each", (path,)), before, new.at(new.records, path), self._zone):
-                yield Finding("each", path, problem)
+                yield FieldProblem("each", path, problem)
         for path, values in new.unmatched.items():
             if added := values - (old.unmatched.get(path, set()) if old else set()):
                 text = f"can be {listed(added)}, which no record type matches; add a type, with skip if it is not a job"
-                yield Finding("types", path, Problem(BREAK, "status", text, tuple(sorted(added))))
+                yield FieldProblem("types", path, Problem(BREAK, "status", text, tuple(sorted(added))))
         if not any(new.by_layer) and not (old and any(old.by_layer)):
-            yield Finding("where", "the document", Problem(BREAK, "missing", "has no record that the mapping accepts"))
+            yield FieldProblem(
+                "where", "the document", Problem(BREAK, "missing", "has no record that the mapping accepts")
+            )
         results = {at: list(self._of_layer(at)) for at, layer in enumerate(self._layers) if not layer.is_skipped}
         for at in self._applying(results):
             yield from (one._replace(kinds=frozenset({self._layers[at].kind})) for one in results[at])
 
-    def _applying(self, results: dict[int, list[Finding]]) -> list[int]:
+    def _applying(self, results: dict[int, list[FieldProblem]]) -> list[int]:
         """Return the indexes of the record types that the schema applies to.
 
         A schema often describes only one of several record types without showing which, as with Debezium's tables. In
@@ -117,8 +122,9 @@ class _Comparison:
             results[at] = [one for one in results[at] if one.problem.change != "missing"]
         return [at for at in results if self._old or counts.get(at, least) == least]
 
-    def _of_layer(self, at: int) -> Iterator[Finding]:
-        layer, now = self._layers[at], self.new.by_layer[at]
+    def _of_layer(self, at: int) -> Iterator[FieldProblem]:
+        layer = self._layers[at]
+        now = self.new.by_layer[at]
         before = self._old.by_layer[at] if self._old else []
         if not now:
             yield from self._lost(layer) if before else ()
@@ -128,20 +134,22 @@ class _Comparison:
             if self.new.found(now, use.paths).shapes:
                 self.supplied.add((use.field, path))
             if problem := self._of_use(use, before, now):
-                yield Finding(use.field, path, problem)
+                yield FieldProblem(use.field, path, problem)
         yield from self._statuses(layer, before, now)
 
-    def _lost(self, layer: Layer) -> Iterator[Finding]:
+    def _lost(self, layer: Layer) -> Iterator[FieldProblem]:
         """Yield findings that explain why no record matches this type any more."""
         assert self._old is not None
         paths = [path for use in layer.uses if use.field == "where" for path in use.paths]
         gone = [path for path in paths if self.new.at(self.new.starts, path).is_absent] if self.new.starts else []
         for path in gone:
-            yield Finding("where", path, Problem(BREAK, "removed", "was removed, so no record matches"))
+            yield FieldProblem("where", path, Problem(BREAK, "removed", "was removed, so no record matches"))
         if not gone:
             where = layer.where or self._spec.where
             shown = ", ".join(f"{path}={value}" for path, value in where.items()) if isinstance(where, dict) else ""
-            yield Finding("where", shown or "the mapping", Problem(BREAK, "removed", "no longer matches any record"))
+            yield FieldProblem(
+                "where", shown or "the mapping", Problem(BREAK, "removed", "no longer matches any record")
+            )
 
     def _copied(self, layer: Layer, before: list[Variant]) -> Iterator[Use]:
         """The members that labelsFrom and metricsFrom copied from the old version."""
@@ -153,7 +161,8 @@ class _Comparison:
                     yield Use(f"{use.field.removesuffix('From')}.{name}", (use.paths[0] + step,))
 
     def _of_use(self, use: Use, before: list[Variant], now: list[Variant]) -> Problem | None:
-        old, new = self._old, self.new
+        old = self._old
+        new = self.new
         if old is None or not before:
             return judge(use, None, new.found(now, use.paths), self._zone)
         known = {one.name for one in before}
@@ -172,7 +181,7 @@ class _Comparison:
                 return Problem(WARNING, "removed", f"now relies on a later path, because {path} was removed")
         return problem
 
-    def _statuses(self, layer: Layer, before: list[Variant], now: list[Variant]) -> Iterator[Finding]:
+    def _statuses(self, layer: Layer, before: list[Variant], now: list[Variant]) -> Iterator[FieldProblem]:
         uses = [use for use in layer.uses if use.field == "phase"]
         if layer.phase is None or not uses or not any(self.new.found(now, use.paths).shapes for use in uses):
             return
@@ -182,7 +191,7 @@ class _Comparison:
         for severity, some, verb in ((BREAK, values - known, "can be"), (WARNING, values & known, "could already be")):
             if some:
                 text = f"{verb} {listed(some)}, which phase.map does not contain"
-                yield Finding("phase", path, Problem(severity, "status", text, tuple(sorted(some))))
+                yield FieldProblem("phase", path, Problem(severity, "status", text, tuple(sorted(some))))
         if is_open or layer.phase.template:
             text = f"{'does not list' if was_open else 'no longer lists'} its values, so statuses were not checked"
-            yield Finding("phase", path, Problem(WARNING if was_open else UNCHECKED, "status", text))
+            yield FieldProblem("phase", path, Problem(WARNING if was_open else UNCHECKED, "status", text))

@@ -12,7 +12,8 @@ from finality.sources.declared.values import as_take
 
 __all__ = ["Layer", "Use", "layers_of"]
 
-_BOXES, _CONDITIONS = ("labels", "metrics", "conditions"), ("deleted", "snapshot", "endsChildren")
+_BOXES = ("labels", "metrics", "conditions")
+_CONDITIONS = ("deleted", "snapshot", "endsChildren")
 _STRING = r"""'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*" """.strip()
 _CEL_PATH = re.compile(
     rf"""{_STRING}|(?P<has>\bhas\(\s*)?(?<![.\w])(?P<root>record|item|key|headers)\b"""
@@ -69,7 +70,8 @@ def _layer(spec: Spec, own: RecordType) -> Layer:
             uses += [use for part in value.__struct_fields__ for use in _of_value(name, as_take(getattr(value, part)))]
         elif name not in ("kind", "parentKind", "rootKind") or isinstance(value, Take):
             uses += _of_value(name, as_take(value))
-    kind, phase = given.get("kind", DEFAULT_KIND), as_take(given["phase"]) if "phase" in given else None
+    kind = given.get("kind", DEFAULT_KIND)
+    phase = as_take(given["phase"]) if "phase" in given else None
     return Layer(own.where, own.skip, kind if isinstance(kind, str) else "", uses, phase)
 
 

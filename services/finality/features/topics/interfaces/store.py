@@ -74,9 +74,11 @@ def register(
     notes: Notes, key: tuple[str, str], tree: Any, messages: tuple[str, ...], now_ns: int
 ) -> tuple[Registered, bool]:
     """Replace the interface of a Source, and return it and whether it changed. Raises `UsageError`."""
-    interface, known = interface_of(tree, "the document"), INTERFACES.get(notes, "/".join(key), now_ns)
+    interface = interface_of(tree, "the document")
+    known = INTERFACES.get(notes, "/".join(key), now_ns)
     text = json.dumps(tree, separators=(",", ":")).encode()
-    digest, packed = sha256(text).hexdigest()[:12], zlib.compress(text, 9)
+    digest = sha256(text).hexdigest()[:12]
+    packed = zlib.compress(text, 9)
     if len(text) > MAX_BYTES or len(packed) > MAX_STORED_BYTES:
         raise UsageError(
             f"the document has {len(text)} bytes as JSON and {len(packed)} compressed, but a site stores {MAX_BYTES} "

@@ -52,7 +52,8 @@ class Sorted:
     def __init__(
         self, interface: Interface, spec: Spec, layers: list[Layer], chosen: Collection[str], kept: Collection[str] = ()
     ) -> None:
-        self._expander, self._spec = Expander(), spec
+        self._expander = Expander()
+        self._spec = spec
         self.channels = {one.channel for one in interface.messages if names_topic(spec, one.channel)}
         self.messages = self._selected(interface, layers, chosen, kept)
         self.records = [record for message in self.messages for record in self._records(message)]

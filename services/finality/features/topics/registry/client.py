@@ -146,7 +146,8 @@ class RegistryClient:
             raise self._away(str(error)) from None
 
     def _headers(self) -> dict[str, str]:
-        options, headers = self._options, {"Accept": _ACCEPT}
+        options = self._options
+        headers = {"Accept": _ACCEPT}
         if options.token_file:  # It is read each time, so that a rotated token needs no restart.
             headers["Authorization"] = f"Bearer {Path(options.token_file).read_text('utf-8').strip()}"
         elif options.username:

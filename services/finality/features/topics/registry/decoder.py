@@ -45,7 +45,8 @@ class Decoder:
             ident: int | str = int.from_bytes(framed[1:5], "big")
             rest = framed[5:]
         elif framed[:1] == b"\1" and len(framed) >= 17:
-            ident, rest = str(UUID(bytes=framed[1:17])), framed[17:]
+            ident = str(UUID(bytes=framed[1:17]))
+            rest = framed[17:]
         else:
             raise Rejected("BAD_ENCODING", "the record has no schema id of a schema registry; check spec.format")
         decode = self._decoder_of(ident, form, subject)

@@ -2,7 +2,8 @@
 
 Schemas can import Google's common types, such as `google/type/date.proto`. Serializers disagree on the number of a
 nested message that follows a `map` field. If the registry returns `.proto` text, only the declared messages count, as
-with a normalizing serializer. If it returns descriptors, each map counts too.
+with a normalizing serializer. If it returns descriptors, each map counts too. If that finds no message, the other way
+of counting is tried.
 """
 
 from __future__ import annotations
@@ -65,7 +66,8 @@ def protobuf_decoder(schema: Schema) -> Callable[[list[int], bytes], object]:
 
     def decode(indexes: list[int], data: bytes) -> object:
         # A serialized descriptor counts map entry types as its producer did. In `.proto` text, a map declares no type.
-        file, counts_entries = known[_ROOT], _ROOT in given
+        file = known[_ROOT]
+        counts_entries = _ROOT in given
         name = _type_at(file, indexes, counts_entries) or _type_at(file, indexes, not counts_entries)
         if not name:
             raise Rejected("BAD_ENCODING", "the record names a message type that its schema lacks; check spec.registry")
@@ -77,7 +79,8 @@ def protobuf_decoder(schema: Schema) -> Callable[[list[int], bytes], object]:
 
 def _type_at(file: Any, indexes: list[int], counts_entries: bool) -> str:
     """The full name of the message type at the indexes, or "". The entry of a map is never a record's type."""
-    types, names = file.message_type, [file.package]
+    types = file.message_type
+    names = [file.package]
     for index in indexes:
         counted = [one for one in types if counts_entries or not one.options.map_entry]
         if index >= len(counted) or counted[index].options.map_entry:
@@ -105,7 +108,8 @@ def message_indexes(data: bytes) -> tuple[list[int], bytes]:
 def _varints(data: bytes) -> Iterator[tuple[int, int]]:
     value = shift = 0
     for end, byte in enumerate(data[: 5 * (_MAX_INDEXES + 1)], 1):
-        value, shift = value | (byte & 0x7F) << shift, shift + 7
+        value = value | (byte & 0x7F) << shift
+        shift = shift + 7
         if byte < 0x80:
             yield (value >> 1) ^ -(value & 1), end
             value = shift = 0

@@ -4,7 +4,7 @@ Ingest only records the schema ID of a record. A thread fetches and compares the
 nor a complex schema delays a record, and no result changes what ingest does.
 
 A schema is also compared with the first version of that record that the process has seen. A field that another record
-type of the same Source has does not count as missing.
+type of the same Source has does not count as missing, unless it is mapped to `id` or `phase`.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from finality.core.records import Record
 from finality.features.topics.interfaces.compatibility_rules import BREAK, UNCHECKED
 from finality.features.topics.interfaces.document import Interface, schema_interface
 from finality.features.topics.interfaces.document_parser import parse
-from finality.features.topics.interfaces.impact import Finding, impact_of
+from finality.features.topics.interfaces.impact import FieldProblem, impact_of
 from finality.features.topics.registry.client import RegistryClient
 from finality.features.topics.source_versions import Applied
 from finality.options import RegistryOptions
@@ -50,7 +50,7 @@ class _Seen:
     last: float = 0.0
     due: float | None = 0.0
     interface: Interface | None = None
-    findings: list[Finding] = field(default_factory=list)
+    findings: list[FieldProblem] = field(default_factory=list)
     supplied: frozenset[tuple[str, str]] = frozenset()
 
     def is_version_of(self, other: _Seen) -> bool:
@@ -63,7 +63,8 @@ class SchemaWatch:
     """Tracks the schemas of one cluster. Only ingest's thread calls `meet`, and any thread may call `breaks`."""
 
     def __init__(self, registries: Mapping[str, RegistryOptions], clock: Callable[[], float] = monotonic) -> None:
-        self._registries, self._clock = registries, clock
+        self._registries = registries
+        self._clock = clock
         self._seen: dict[tuple[str, int, str, bytes], _Seen] = {}
         self._worker: threading.Thread | None = None
 
@@ -143,14 +144,15 @@ class SchemaWatch:
         compared = impact_of(row.spec, first, interface).findings if first else []
         serious = [one for one in (*impact.findings, *compared) if one.problem.severity in (BREAK, UNCHECKED)]
         row.findings = list({(one.field, one.path, one.problem.severity): one for one in serious}.values())
-        row.supplied, row.interface = impact.supplied, interface
+        row.supplied = impact.supplied
+        row.interface = interface
         for one in _broken(row, peers)[:_LOGGED]:
             _log(row, "schema_breaks_mapping", one.line())
         if unchecked := [one for one in row.findings if one.problem.severity == UNCHECKED]:
             _log(row, "schema_unchecked", "; ".join(one.line() for one in unchecked[:3]))
 
 
-def _broken(row: _Seen, others: list[_Seen]) -> list[Finding]:
+def _broken(row: _Seen, others: list[_Seen]) -> list[FieldProblem]:
     """Return a schema's breaking findings. A field that another record type of the Source provides is not missing."""
     found = [one for one in row.findings if one.problem.severity == BREAK]
     peers = [one for one in others if found and one.source == row.source and not one.is_version_of(row)]

@@ -1,18 +1,10 @@
-"""Describes the earlier attempt whose result counts, and reads it from an entry that lists the run's attempts."""
+"""Describes the earlier attempt of a run whose result counts."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 import msgspec
 
-from finality.core.event import ENDED
-from finality.index.miss_definition import MISS_CAUSES
-
-if TYPE_CHECKING:
-    from finality.index.runs import Run
-
-__all__ = ["EarlierResult", "pending_cause", "read_attempts"]
+__all__ = ["EarlierResult"]
 
 
 class EarlierResult(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
@@ -60,50 +52,3 @@ class EarlierResult(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
         """The attempt that had this result. Without attempt numbers, an entry keeps an ending until the next one."""
         is_stale = self.attempts > 1 and self.end and self.start and int(self.end) <= int(self.start)
         return self.attempts - 1 if is_stale else self.attempts
-
-
-def read_attempts(run: Run) -> None:
-    """Set the fields that describe a run's earlier and open attempts from its `attempt_history`."""
-    deciding = run.deciding_attempt
-    if deciding is None:
-        return
-    last = run.attempt_history[-1]
-    run.is_repeating = bool(run.outcome) and last.phase not in ENDED and (deciding is not last or bool(last.missed))
-    if run.outcome and deciding.phase not in ENDED:
-        run.end = deciding.missed  # The time of an amendment is that of the first outcome.
-    run.earlier = run.carried_miss = None
-    if deciding is last or not run.miss:
-        return
-    cause = run.miss if run.outcome or deciding.result not in MISS_CAUSES else deciding.result
-    is_shown = bool(run.outcome) or run.phase == deciding.phase
-    unmet = deciding.unmet or {}
-    run.earlier = EarlierResult(
-        cause=cause,
-        was_miss=False,
-        missed_ns=int(deciding.missed or deciding.end or run.time or 0),
-        time_ns=int(deciding.start or deciding.end or run.time or 0),
-        attempts=deciding.number,
-        reruns=sum(bool(one.rerun) for one in run.attempt_history if one.number <= deciding.number),
-        outcome=run.outcome,
-        phase=deciding.phase,
-        reason="NEVER_BEGAN" if deciding.number == 0 else run.reason if is_shown else "",
-        end=deciding.end,
-        delta=run.delta if run.outcome else dict.fromkeys(unmet, "UNKNOWN" if cause == "UNPROVEN" else "UNMET"),
-        actual=run.actual if run.outcome else unmet,
-    )
-    run.carried_miss = cause
-    run.message = deciding.message or run.message
-
-
-def pending_cause(run: Run) -> str:
-    """Return the outcome for which an open job would get an action.
-
-    A job that is late only according to its own reported times has no delta.
-    """
-    if run.outcome or run.phase == "CANCELLED":
-        return ""
-    if run.delta.get("deadline") == "UNMET" or (run.phase in ENDED and not run.delta):
-        return "EXPIRED"
-    if run.phase not in ENDED:
-        return ""
-    return "VIOLATED" if "UNMET" in run.delta.values() else "UNPROVEN"

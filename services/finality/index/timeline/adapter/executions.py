@@ -11,10 +11,9 @@ from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.event import ENDED, ORDER_LABEL, TRIGGER
 from finality.core.jobs.entry_flags import GAP_IN_REPORTS
 from finality.index.rows import Row
-from finality.index.runs import LATEST, Run
+from finality.index.runs import LATEST, StoredRun
 from finality.index.series_members import DAY, is_placeholder_key
 from finality.index.slot_keys import NEEDS_SCHEDULER, SILENT_SINCE
-from finality.index.timeline.adapter.earlier_results import pending_cause
 from finality.index.timeline.adapter.host_slots import host_of, host_slots_of
 from finality.index.timeline.adapter.time_limits import missed_limit
 from finality.index.timeline.records import Attempt, EmptySlot, Execution, Result
@@ -27,9 +26,9 @@ _SKEW = 5 * _SECOND
 _NEED_REPORTS = ("after.", "followedBy.", "relative.", "runTime", "latency")
 
 
-def split_runs(rows: Sequence[Row]) -> list[list[tuple[Row, Run]]]:
+def split_runs(rows: Sequence[Row]) -> list[list[tuple[Row, StoredRun]]]:
     """Split a job's entries, oldest first, wherever its key is used again."""
-    runs: list[list[tuple[Row, Run]]] = []
+    runs: list[list[tuple[Row, StoredRun]]] = []
     for row in rows:
         entry = row.dated_run
         if not runs or entry.reuses_key_of(runs[-1][-1][1]):
@@ -38,14 +37,14 @@ def split_runs(rows: Sequence[Row]) -> list[list[tuple[Row, Run]]]:
     return runs
 
 
-def is_plain(run: Run) -> bool:
+def is_plain(run: StoredRun) -> bool:
     """Whether a job without earlier outcomes is open, met or cancelled, so that its state is its whole verdict."""
     if run.miss or run.earlier or run.action or run.uncounted or run.reruns or is_placeholder_key(run.job):
         return False
     return bool(run.start) or (run.attempts or 1) == 1
 
 
-def execution_of(entries: Sequence[Run], contract_of: ContractOf = lambda version: None) -> Execution:
+def execution_of(entries: Sequence[StoredRun], contract_of: ContractOf = lambda version: None) -> Execution:
     """Describe one run of a job. Its entries are oldest first, and have `certified_ms`."""
     last = entries[-1]
     is_in_gap = GAP_IN_REPORTS in last.marks  # An amendment can add the mark to an outcome that was too early for it.
@@ -75,14 +74,14 @@ def execution_of(entries: Sequence[Run], contract_of: ContractOf = lambda versio
     )
 
 
-def lacks_lost_report(run: Run, is_in_gap: bool) -> bool:
+def lacks_lost_report(run: StoredRun, is_in_gap: bool) -> bool:
     """Whether a run is UNPROVEN only because an outage may have lost the report of its start or of another run."""
     if run.outcome != "UNPROVEN" or not (is_in_gap or GAP_IN_REPORTS in run.marks):
         return False
     return all(item.startswith(_NEED_REPORTS) for item in run.delta)
 
 
-def _attempts(entries: Sequence[Run], contract_of: ContractOf) -> tuple[Attempt, ...]:
+def _attempts(entries: Sequence[StoredRun], contract_of: ContractOf) -> tuple[Attempt, ...]:
     """Return the attempt whose result counts, after the failure that dates it if it is a failed rerun."""
     last = entries[-1]
     latest = attempt_of(last, contract_of)
@@ -102,7 +101,7 @@ def _attempts(entries: Sequence[Run], contract_of: ContractOf) -> tuple[Attempt,
     return Attempt(1, result, min(first, latest.started), min(first, latest.at)), latest
 
 
-def _listed_misses(run: Run, latest: Attempt) -> list[Attempt]:
+def _listed_misses(run: StoredRun, latest: Attempt) -> list[Attempt]:
     """Return the misses that an entry lists between its last success and the attempt that counts."""
     result: Result = "waiting" if latest.result == "waiting" else "missed"
     misses: list[Attempt] = []
@@ -117,7 +116,7 @@ def _listed_misses(run: Run, latest: Attempt) -> list[Attempt]:
     return misses
 
 
-def attempt_of(run: Run, contract_of: ContractOf = lambda version: None) -> Attempt:
+def attempt_of(run: StoredRun, contract_of: ContractOf = lambda version: None) -> Attempt:
     """Return the attempt whose result counts after an entry."""
     number = run.judged_attempts or 1
     is_placeholder = is_placeholder_key(run.job)
@@ -140,7 +139,7 @@ def attempt_of(run: Run, contract_of: ContractOf = lambda version: None) -> Atte
     elif not run.outcome and earlier is not None and earlier.was_miss:
         result = "missed"  # An overdue run has ended, and waits for its outcome.
         at = earlier.limit_ns or earlier.missed_ns
-    elif not run.outcome and (is_empty_slot or (run.action and pending_cause(run))):
+    elif not run.outcome and (is_empty_slot or (run.action and run.pending_cause)):
         result = "waiting"
         at = _pending_deadline(run, contract_of) or max(run.time_ns, run.certified_ms * 10**6)
     else:
@@ -151,9 +150,9 @@ def attempt_of(run: Run, contract_of: ContractOf = lambda version: None) -> Atte
     return Attempt(number, result, started, at, is_rerun)
 
 
-def _pending_deadline(run: Run, contract_of: ContractOf) -> int:
+def _pending_deadline(run: StoredRun, contract_of: ContractOf) -> int:
     """Return the deadline that a run has missed if it waits for an action, because only its outcome will state it."""
-    is_late = run.action and (run.outcome or pending_cause(run)) == "EXPIRED" and (run.attempts or 1) == 1
+    is_late = run.action and (run.outcome or run.pending_cause) == "EXPIRED" and (run.attempts or 1) == 1
     began = run.created_ns or run.start_ns
     contract = contract_of(run.contract[1]) if is_late and began else None
     if contract is None or not contract.deadline:
@@ -161,7 +160,7 @@ def _pending_deadline(run: Run, contract_of: ContractOf) -> int:
     return min(max(began, run.slot_ns) + contract.deadline, max(run.time_ns, run.certified_ms * 10**6))
 
 
-def _not_ahead(run: Run, time: int) -> int:
+def _not_ahead(run: StoredRun, time: int) -> int:
     """Replace a time that was still in the future when it arrived by the time of that arrival.
 
     The time at which a run became overdue counts as an arrival, because the index detects that without a new entry.
@@ -174,7 +173,7 @@ def _storable(time: int) -> int:
     return max(0, min(time, LATEST))
 
 
-def _empty_slot(first: Run, contract_of: ContractOf) -> EmptySlot:
+def _empty_slot(first: StoredRun, contract_of: ContractOf) -> EmptySlot:
     slot = first.slot_ns
     is_of_member = "~" in first.job.rpartition("@")[2]
     closes = (first.ended or 0) if not first.reruns else 0  # A make-up run replaces the end.
@@ -192,7 +191,7 @@ def _empty_slot(first: Run, contract_of: ContractOf) -> EmptySlot:
     return EmptySlot("calendar", slot - grace, closes or slot + grace, is_of_member)
 
 
-def _lost_slot(run: Run, contract_of: ContractOf) -> EmptySlot | None:
+def _lost_slot(run: StoredRun, contract_of: ContractOf) -> EmptySlot | None:
     """Return the time in which a slot may have been missed, if the run is a rerun that no job lists."""
     if not run.uncounted or (contract := contract_of(run.contract[1])) is None:
         return None

@@ -7,7 +7,7 @@ from itertools import pairwise
 from finality.calendar.compiled import Schedule, is_rolling, schedule_of
 from finality.calendar.pattern import ScheduleError
 from finality.core.contracts.contract import Contract
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.search_text import tag_of
 from finality.index.series_members import DAY, is_placeholder_key
 from finality.index.timeline.records import HostSlots
@@ -19,20 +19,20 @@ _SLOTS = 6  # Hosts are compared in a run's own slot and in the five before it.
 _MINUTE = 60 * 10**9
 
 
-def may_have_parallel_hosts(run: Run, contract: Contract | None) -> bool:
+def may_have_parallel_hosts(run: StoredRun, contract: Contract | None) -> bool:
     """Whether a run names its host, and its contract has slots and leaves `splitBy` unset."""
     if contract is None or contract.expect is None or contract.split_by or contract.is_never_split:
         return False
     return bool(run.labels.get(HOST)) and not is_rolling(contract.expect) and not is_placeholder_key(run.job)
 
 
-def host_of(run: Run) -> str:
+def host_of(run: StoredRun) -> str:
     """Return the tag of a run's host, or "" if hosts make no difference under its contract."""
     host = run.labels.get(HOST) if run.compares_hosts or HOST in run.split else ""
     return tag_of(f"{HOST}={host}") if host else ""
 
 
-def host_slots_of(run: Run, contract: Contract | None) -> HostSlots | None:
+def host_slots_of(run: StoredRun, contract: Contract | None) -> HostSlots | None:
     """Return a run's host with the slots up to its own, or None if the run has no earlier slot."""
     if contract is None or contract.expect is None or not host_of(run):
         return None

@@ -82,7 +82,8 @@ class ClassArchive:
 
     def _dump(self) -> None:
         self._clean()
-        fresh, classes = self._file.with_suffix(".fresh"), self._file.with_suffix(".fresh.lst")
+        fresh = self._file.with_suffix(".fresh")
+        classes = self._file.with_suffix(".fresh.lst")
         whole = self._list.read_text(errors="replace").rpartition("\n")[0]  # The last line may be incomplete.
         lines = [line.partition(" id:")[0] for line in whole.splitlines() if not line.startswith(("#", "@cp"))]
         classes.write_text("\n".join(lines) + "\n")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from finality.verify.refold.attempts.collect_reports import keep_reports
 from finality.verify.refold.attempts.judge_attempts import judge_attempts
 from finality.verify.refold.attempts.list_attempts import trim
-from finality.verify.refold.attempts.run import Request, Run
+from finality.verify.refold.attempts.run import AttemptedRun, Request
 from finality.verify.refold.job_state import BEYOND_LIMIT, EXPIRED, Job
 from finality.verify.refold.partition_interface import World
 from finality.verify.refold.time_limits import MINUTE
@@ -65,7 +65,7 @@ def _restart_deadline(world: World, job: Job) -> None:
         job.timers["deadline"] = world.start(job.key, "deadline", deadline) if deadline else 0
 
 
-def _watch(world: World, job: Job, run: Run) -> None:
+def _watch(world: World, job: Job, run: AttemptedRun) -> None:
     limit = run.ruling.watched
     if limit is None:
         world.watches.pop(job.key, None)

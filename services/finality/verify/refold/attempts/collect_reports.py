@@ -14,7 +14,7 @@ from finality.verify.refold.attempts.reports import (
     kind_of,
     report_time,
 )
-from finality.verify.refold.attempts.run import Run
+from finality.verify.refold.attempts.run import AttemptedRun
 from finality.verify.refold.attempts.times import earliest, first_known, is_before, key_time
 from finality.verify.refold.latest_metric_values import OWN_PREFIX, Table
 from finality.verify.refold.merge_events import CONDITIONS, Evidence, Observation
@@ -52,11 +52,11 @@ def needs_reports(job: Job, one: Observation) -> bool:
     return phase in ENDED and (one.order < seen.order or is_before(end, last_open))
 
 
-def keep_reports(job: Job) -> Run:
+def keep_reports(job: Job) -> AttemptedRun:
     """Return the job's run. If it has none yet, move its evidence into the first reports."""
     if job.run is not None:
         return job.run
-    job.run = Run(Reports(_reports_of_evidence(job)))
+    job.run = AttemptedRun(Reports(_reports_of_evidence(job)))
     job.rare = True
     metrics, labels = job.tables or (Table(), Table())
     job.tables = (Table(row for row in metrics.rows() if row[0].startswith(OWN_PREFIX)), labels)

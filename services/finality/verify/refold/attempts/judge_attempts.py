@@ -10,10 +10,11 @@ from finality.verify.refold.attempts.attempt_limits import (
 )
 from finality.verify.refold.attempts.history_field import unmet_texts
 from finality.verify.refold.attempts.list_attempts import Numbering
-from finality.verify.refold.attempts.run import Attempt, Limit, Request, Ruling, Run
-from finality.verify.refold.attempts.show_attempt import show
+from finality.verify.refold.attempts.run import Attempt, AttemptedRun, Limit, Request, Ruling
 from finality.verify.refold.attempts.times import earliest, first_known, is_before
 from finality.verify.refold.job_state import EXPIRED, Job
+from finality.verify.refold.latest_metric_values import Table
+from finality.verify.refold.merge_events import CONDITIONS
 from finality.verify.refold.requirements.evaluate import Judgement, judge_job, outcome_of
 from finality.verify.refold.requirements.quantities import short_time
 
@@ -22,7 +23,7 @@ __all__ = ["judge_attempts"]
 _DUE_LIMITS = ("deadline", "finishBy")
 
 
-def judge_attempts(job: Job, run: Run, is_open: bool) -> None:
+def judge_attempts(job: Job, run: AttemptedRun, is_open: bool) -> None:
     """Judge the attempts of a job, and make it show the one that counts."""
     numbering = Numbering(run.reports.in_order(), job.evidence)
     run.ruling = _Visit(job, run, numbering.listed(job.contract.settle), is_open).rule()
@@ -31,7 +32,7 @@ def judge_attempts(job: Job, run: Run, is_open: bool) -> None:
 class _Visit:
     """One pass over the listed attempts, with the facts that it tracks."""
 
-    def __init__(self, job: Job, run: Run, listed: list[Attempt], is_open: bool) -> None:
+    def __init__(self, job: Job, run: AttemptedRun, listed: list[Attempt], is_open: bool) -> None:
         self.job = job
         self.run = run
         self.is_open = is_open
@@ -49,7 +50,7 @@ class _Visit:
             before = listed[place - 1] if place else None
             follower = listed[place + 1] if place + 1 < len(listed) else None
             request = self._request_of(before)
-            show(job, listed, attempt)
+            _show_attempt(job, listed, attempt)
             attempt.restart = restart_of(job, attempt, before, request)
             job.restart = attempt.restart
             attempt.restart = restart_after_success(job, attempt)
@@ -63,7 +64,7 @@ class _Visit:
             if self.has_failed:
                 self.in_force = None
         self.ruling.shown = self._choose() if listed else None
-        show(job, listed, self.ruling.shown)
+        _show_attempt(job, listed, self.ruling.shown)
         return self.ruling
 
     def _request_of(self, attempt: Attempt | None) -> Request | None:
@@ -211,3 +212,28 @@ class _Visit:
         last.missed = first.exceeded_at - 1
         last.exceeded = first._replace(used_until=first_known(first.used_until, waited))
         return last
+
+
+def _show_attempt(job: Job, listed: list[Attempt], attempt: Attempt | None) -> None:
+    """Make the job show one of its listed attempts (section 31). `attempt` is None if it lists none."""
+    assert job.tables is not None
+    seen = job.evidence
+    own_metrics, labels = job.tables
+    seen.metrics = own_metrics.newest()
+    if attempt is None:
+        job.show_labels(labels.newest())
+        return
+    so_far = [one.values for one in listed[: listed.index(attempt) + 1] if one.values is not None]
+    labels = Table()
+    for report in so_far:
+        labels.override(report.labels)
+    job.tables = (own_metrics, labels)
+    job.show_labels(labels.newest())
+    seen.conditions = sorted({name for report in so_far for name in report.conditions})[:CONDITIONS]
+    seen.replace_claims(attempt.claimed.order, attempt.claimed.claims, attempt.end)
+    seen.start = attempt.start
+    seen.overtaken_number = None if attempt is listed[-1] else attempt.number
+    job.restart = attempt.restart
+    job.description.shown_message = attempt.message
+    if attempt.values is not None:
+        seen.metrics |= attempt.values.metrics.newest(has_succeeded=attempt.phase == "SUCCEEDED")

@@ -14,7 +14,7 @@ from finality.verify.refold.attempts.reports import (
     Reports,
     joined,
 )
-from finality.verify.refold.attempts.run import Attempt, Run
+from finality.verify.refold.attempts.run import Attempt, AttemptedRun
 from finality.verify.refold.attempts.times import earliest, first_known, is_before, key_time, latest, sort_key
 from finality.verify.refold.merge_events import Evidence, Order
 
@@ -151,7 +151,7 @@ def _reopened(ended: Attempt, claims: list[Report]) -> Attempt:
     return attempt
 
 
-def trim(run: Run, seen: Evidence) -> bool:
+def trim(run: AttemptedRun, seen: Evidence) -> bool:
     """Drop and merge the reports of a judged run that has too many. Return whether any has changed."""
     reports = run.reports.in_order()
     if len(reports) <= _KEPT_ATTEMPTS:

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from finality.verify.refold.attempts.reports import Report, Reports, report_from_row
 from finality.verify.refold.parse_events import ENDED
 
-__all__ = ["Attempt", "Limit", "Request", "Ruling", "Run", "run_from_row"]
+__all__ = ["Attempt", "AttemptedRun", "Limit", "Request", "Ruling", "run_from_row"]
 
 
 class Request(NamedTuple):
@@ -103,7 +103,7 @@ class Ruling:
 
 
 @dataclass(slots=True)
-class Run:
+class AttemptedRun:
     """The state of a job that keeps reports. `ruling` is derived from the rest, and is not stored."""
 
     reports: Reports
@@ -117,7 +117,7 @@ class Run:
         return [[report.row() for report in self.reports.in_order()], requests, str(self.waited)]
 
 
-def run_from_row(row: list[Any]) -> Run:
+def run_from_row(row: list[Any]) -> AttemptedRun:
     """Load a run from the job's state item. The caller must judge it."""
     requests = {number: Request(outcome, int(expiry)) for number, outcome, expiry in row[1]}
-    return Run(Reports(map(report_from_row, row[0])), requests, int(row[2]))
+    return AttemptedRun(Reports(map(report_from_row, row[0])), requests, int(row[2]))

@@ -7,7 +7,7 @@ from support.across_runs.dependent_runs import MINUTE
 
 
 @pytest.mark.parametrize(("has_gap", "claim"), [(False, "had not run"), (True, "is not known to have run")])
-def test_it_claims_that_none_ran_only_if_no_report_can_be_lost(watched, has_gap, claim):
+def test_the_title_claims_no_upstream_run_only_without_an_ingest_gap(watched, has_gap, claim):
     site = watched(load={}, report={"after": [{"series": "load"}]})
     site.sender = EvidenceSender(site.jobs, site, site, has_gap=lambda since, until: has_gap)
     site.run("report")

@@ -30,7 +30,7 @@ def run(case, jobs, minutes):
     for _ in range(2 * minutes):
         task.step()
         case.run(MINUTE // 2, 10_000)
-    return [kind for kind, _ in case.servers["webhook"].told]
+    return [kind for kind, _ in case.servers["webhook"].notifications]
 
 
 def test_each_request_is_announced_once_and_the_alert_ends_with_the_last(jobs):

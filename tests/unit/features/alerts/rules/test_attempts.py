@@ -6,7 +6,7 @@ from unittest.mock import MagicMock, patch
 import pytest
 
 from finality.api.backend.runs import FoundRun
-from finality.api.caller_identity import Visitor
+from finality.api.caller_identity import Principal
 from finality.api.http.job_responses import job_of
 from finality.api.operations import jobs
 from finality.api.operations.caller import Caller
@@ -17,7 +17,7 @@ from finality.core.records import COMMAND
 from finality.core.results.job_filter import JobFilter
 from finality.features.actions.known_actions import ACTIONS, LOADED, KnownAction, KnownActions
 from finality.index.jobs_by_key import first_jobs
-from finality.index.runs import Run
+from finality.index.runs import StoredRun
 from finality.index.timeline.adapter.time_limits import missed_limit
 from support.across_runs.dependent_runs import MINUTE, SECOND
 from support.across_runs.run_counts import alerts_status_and_report
@@ -70,7 +70,7 @@ def test_jobs_show_says_that_a_failure_outlasts_a_cancelled_attempt(watched, fol
     found = FoundRun(run, 0, None, SimpleNamespace(entries=[], trouble=""))
     backend = MagicMock(runs=SimpleNamespace(find=lambda key, freshness: found, clock_hint=lambda run: ""))
     with patch.object(jobs, "_excuse", return_value=None):
-        notes = jobs.show_job(Caller(Visitor("ci", "reader", None)), backend, run.job).notes
+        notes = jobs.show_job(Caller(Principal("ci", "reader", None)), backend, run.job).notes
     text = "an earlier attempt failed and no later one has succeeded, so the run is still unsuccessful (VIOLATED)"
     assert notes == [text] * (is_miss and fold == 4)  # Under version 5, the outcome says so.
 
@@ -89,12 +89,12 @@ def test_lists_show_that_a_failure_outlasts_a_cancelled_attempt(watched, fold, c
     assert job_of(site.jobs.job(run.job)).state == state
 
 
-def test_jobs_show_tells_an_unavailable_history_from_an_empty_one(watched):
+def test_jobs_show_distinguishes_an_unavailable_history_from_an_empty_one(watched):
     run = watched(db=BY_SERIES).run("db", "SUCCEEDED")
     for history, is_marked in ((None, True), (SimpleNamespace(entries=[], trouble=""), False)):
         backend = MagicMock(**{"runs.find.return_value": FoundRun(run, 0, None, history)})
         with patch.object(jobs, "_action_requests", return_value=[]):
-            shown = jobs.show_job(Caller(Visitor("ci", "reader", None)), backend, run.job).job
+            shown = jobs.show_job(Caller(Principal("ci", "reader", None)), backend, run.job).job
         assert (shown["history"], shown.get("history_unavailable", False)) == ([], is_marked)
 
 
@@ -294,7 +294,7 @@ def test_a_run_that_ended_below_its_contract_is_not_shown_as_overdue_while_it_wa
 
 def test_a_run_whose_timer_fired_late_has_missed_at_its_deadline():
     limits = {"expected": {"deadline": "<= 2m"}, "actual": {"deadline": "2m1s"}, "delta": {"deadline": "UNMET"}}
-    run = Run(outcome="EXPIRED", phase="RUNNING", created=str(MIDNIGHT), time=str(MIDNIGHT + HOUR), **limits)
+    run = StoredRun(outcome="EXPIRED", phase="RUNNING", created=str(MIDNIGHT), time=str(MIDNIGHT + HOUR), **limits)
     assert missed_limit(run) == MIDNIGHT + 2 * MINUTE
 
 

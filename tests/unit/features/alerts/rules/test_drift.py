@@ -15,7 +15,7 @@ def command(job: str, attempt: int, budget: int) -> bytes:
     return json.dumps(row).encode()
 
 
-def test_five_looks_in_a_row_are_drift_and_a_gap_begins_anew() -> None:
+def test_drift_needs_five_consecutive_checks_and_a_gap_resets_the_count() -> None:
     drift = Drift()
     found = [drift.look(jobs, 0) for jobs in (["a", "b"], ["a", "b"], ["a"], ["a", "b"], ["a", "b"], ["a", "b"])]
     assert found == [[], [], [], [], ["a"], ["a"]]
@@ -24,7 +24,7 @@ def test_five_looks_in_a_row_are_drift_and_a_gap_begins_anew() -> None:
     assert drift.look([], 0) == []
 
 
-def test_a_job_is_left_out_while_a_command_is_under_way() -> None:
+def test_a_job_does_not_drift_while_a_command_is_pending() -> None:
     drift = Drift(1)
     drift.heard(command("last", 2, 2), 0)
     drift.heard(command("first", 1, 2), 0)
@@ -35,7 +35,7 @@ def test_a_job_is_left_out_while_a_command_is_under_way() -> None:
     assert drift.look(jobs, 120 * SECOND) == jobs
 
 
-def test_expired_commands_are_dropped_without_any_look() -> None:
+def test_expired_commands_are_dropped_without_a_drift_check() -> None:
     drift = Drift()
     for number in range(5_000):
         drift.heard(b'{"kind":"command","job":"j%d","expires_after":"10"}' % number, number)

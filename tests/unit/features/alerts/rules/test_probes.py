@@ -62,7 +62,7 @@ def contract(url: str) -> Contract:
     return made
 
 
-def test_a_probe_fails_at_its_threshold_and_ends_with_the_next_answer(model: Model) -> None:
+def test_a_probe_fails_at_its_threshold_and_recovers_on_the_next_success(model: Model) -> None:
     with ThreadPoolExecutor(2) as pool:
         probes = Probes([model.address], pool)
         assert probes.watch([contract(f"{model.address}/healthz")]) == []
@@ -93,7 +93,7 @@ def test_a_probe_fails_at_its_threshold_and_ends_with_the_next_answer(model: Mod
         assert probes.watch([]) == [Probed("default", "nightly", "")], "nobody asks any more"
 
 
-def test_nobody_asks_what_is_not_on_the_list(model: Model) -> None:
+def test_a_url_outside_the_allowlist_is_not_probed(model: Model) -> None:
     with ThreadPoolExecutor(2) as pool:
         probes = Probes([f"{model.address}/healthz"], pool)
         probes.watch([contract(f"{model.address}/admin")])

@@ -48,7 +48,7 @@ def test_a_miss_after_the_removal_is_sent_before_it_is_closed():
         case.alerting.broken(problem(1, case.now))
         close_removed(history((0, True), (case.now - 1, False)), case.alerting)
         assert endings(case) == [CLOSED]
-        assert [word for word, _ in case.servers["webhook"].told] == ["opened", "resolved"]
+        assert [word for word, _ in case.servers["webhook"].notifications] == ["opened", "resolved"]
 
 
 def test_a_removed_contract_still_describes_its_runs():

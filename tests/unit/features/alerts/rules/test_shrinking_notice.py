@@ -52,7 +52,7 @@ def test_the_notice_shrinks_and_ends_also_after_a_restart(case):
     case.restart()
     assert listed(case, a=0) == [(["b"], "warning")]
     assert listed(case, b=0) == []
-    assert [word for word, _ in case.servers["webhook"].told] == ["opened", "resolved"]
+    assert [word for word, _ in case.servers["webhook"].notifications] == ["opened", "resolved"]
 
 
 def test_the_listed_contract_belongs_to_the_run_that_the_notice_shows(case):
@@ -89,7 +89,7 @@ def test_a_slot_that_is_settled_before_the_notice_leaves_is_not_sent(case):
     assert case.servers["webhook"].requests == 0
 
 
-def test_each_series_of_one_slot_leaves_by_itself(case):
+def test_each_series_of_a_slot_leaves_the_notice_separately(case):
     for series in ("eu", "us"):
         leave_unjudged(case, "a", series, f"~{series}")
     assert listed(case, a=2) == [(["eu", "us"], "warning")]

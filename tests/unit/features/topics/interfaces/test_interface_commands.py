@@ -69,7 +69,7 @@ OFFLINE = "impact new.yaml --old old.yaml --mapping all.yaml --contracts all.yam
         ("succeeded", "ok", dict.fromkeys(("bound", "cel", "team", "time"), "targetState.phase")),
     ],
 )
-def test_contracts_break_through_the_fields_that_they_need(run, before, after, wanted):
+def test_contract_breaks_when_a_field_it_uses_changes(run, before, after, wanted):
     done = run(f"{OFFLINE} --json", before, after)
     assert {row["contract"]: row["term"] for row in json.loads(done.stdout)["sources"][0]["contracts"]} == wanted
     assert done.exit_code == bool(wanted)
@@ -90,7 +90,7 @@ def test_a_remote_reference_fails_unless_that_is_allowed(run):
         assert (done.exit_code, json.loads(done.stdout)["verdict"]) == (code, "unchecked")
 
 
-def test_a_registered_interface_is_the_old_version(run, monkeypatch):
+def test_registered_interface_is_the_baseline_for_impact(run, monkeypatch):
     shared = SimpleNamespace(notes=Notes(), write=lambda: None)
     sources = {("default", "pay"): SimpleNamespace(document=load_source_documents(SOURCE, "s")[0])}
     for module in (interfaces, interface_impact):
@@ -138,7 +138,7 @@ BAD = {
 
 
 @pytest.mark.parametrize("reason", BAD)
-def test_a_bad_document_gets_one_line(tmp_path, reason):
+def test_invalid_document_is_rejected_in_one_line(tmp_path, reason):
     (tmp_path / "x").write_bytes(BAD[reason])
     with pytest.raises(UsageError, match=reason) as error:
         interface_of(read_tree(tmp_path / "x"), "x")

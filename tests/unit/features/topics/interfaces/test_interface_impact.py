@@ -137,7 +137,7 @@ def test_a_renamed_topic_breaks_the_source():
         '{"asyncapi": "3.0.0", "channels": {"c": {"messages": {"m": {"payload": {FORMAT, "schema": SCHEMA}}}}}}',
     ],
 )
-def test_avro(wrapper):
+def test_avro_schema_changes_are_classified(wrapper):
     old = wrapper.replace("FORMAT", '"schemaFormat": "application/vnd.apache.avro;version=1.9.0"').replace(
         "SCHEMA", AVRO
     )
@@ -245,7 +245,7 @@ def test_the_eventbridge_preset_inside_an_envelope():
     assert "Glue Run, which no record type matches" in lines(envelope(glue), envelope(glue, "Glue Run"), name)[0]
 
 
-def test_each_and_copied_members():
+def test_changes_under_each_and_metrics_from_are_detected():
     mapping = "  each: runs\n  id: id\n  at: $record.sent\n  metricsFrom: stats"
     old = json.dumps(obj(sent="integer", runs={"items": obj(id="string", stats=obj(rows="integer", mb="number"))}))
     assert lines(old, old, mapping) == []
@@ -261,7 +261,7 @@ def test_a_renamed_status_that_cel_reads_is_unchecked():
     assert lines(old, new, mapping)[0].startswith("unchecked phase: $item.state can now be fine")
 
 
-def test_the_work_has_a_limit(monkeypatch):
+def test_document_over_the_step_limit_is_unchecked(monkeypatch):
     monkeypatch.setattr("finality.features.topics.interfaces.shapes.MAX_STEPS", 1_000)
     levels = {f"a{n}": {"allOf": [{"$ref": f"#/$defs/a{n + 1}"}] * 2} for n in range(15)}
     (line,) = lines(None, {"$ref": "#/$defs/a0", "$defs": levels})
@@ -283,5 +283,5 @@ def test_a_document_about_something_else_is_never_compatible():
         {"openapi": "3.1.0", "webhooks": {"run": {"$ref": "https://example.com/run.yaml"}}},
     ],
 )
-def test_what_cannot_be_expanded_is_unchecked(schema):
+def test_unexpandable_schema_is_unchecked(schema):
     assert {line.split()[0] for line in lines(obj(id="string"), schema, "  id: id")} == {"unchecked"}

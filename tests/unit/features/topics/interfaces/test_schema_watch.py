@@ -84,7 +84,7 @@ def test_a_break_is_logged_once_and_ends_after_a_rollback(site):
 
 
 @pytest.mark.parametrize(("idents", "count"), [((2,), 1), ((5,), 1), ((1, 3), 1), ((4, 1), 0), ((6, 1), 0)])
-def test_which_schemas_break(site, idents, count):
+def test_break_count_depends_on_schema_ids_seen(site, idents, count):
     assert site.breaks(*idents) == count
     site.now += 10**6
     assert site.breaks() == count

@@ -3,7 +3,7 @@
 import { prefixed, unprefixed } from './prefix.js'
 import { showAge } from './stale.js'
 
-const PATIENCE = 30_000 // the default request timeout in milliseconds
+const TIMEOUT_MS = 30_000 // the default request timeout in milliseconds
 
 /** A failed request. `status` is 0 if there was no response, and `detail` is the error message. */
 export class Refused extends Error {
@@ -15,16 +15,16 @@ export class Refused extends Error {
 }
 
 /** Requests a path under /api/v1 and returns the response's data. Throws `Refused`. */
-export async function ask(path, { method = 'GET', body, patience = PATIENCE } = {}) {
+export async function ask(path, { method = 'GET', body, timeoutMs = TIMEOUT_MS } = {}) {
   const headers = { accept: 'application/json', ...(body && { 'content-type': 'application/json' }) }
-  const signal = patience ? AbortSignal.timeout(patience) : undefined
+  const signal = timeoutMs ? AbortSignal.timeout(timeoutMs) : undefined
   let answer
   let text
   try {
     answer = await fetch(prefixed(`/api/v1${path}`), { method, headers, signal, body: body && JSON.stringify(body) })
     text = await answer.text()
   } catch (error) {
-    if (error.name === 'TimeoutError') throw new Refused(0, 'The request timed out', `The server did not respond within ${patience / 1000} seconds.`)
+    if (error.name === 'TimeoutError') throw new Refused(0, 'The request timed out', `The server did not respond within ${timeoutMs / 1000} seconds.`)
     throw new Refused(0, 'The server cannot be reached', 'Check your network connection and that the API is running.')
   }
   let said = null

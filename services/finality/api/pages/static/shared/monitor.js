@@ -10,12 +10,12 @@ import { termList } from './terms.js'
 import { count, minute, time } from './words.js'
 import { textOf, whatHappened } from './wordings.js'
 
-const PATIENCE = 90_000 // milliseconds for the dry run on a series' history
+const TIMEOUT_MS = 90_000 // milliseconds for the dry run on a series' history
 const TYPING = 500 // milliseconds after the last key, before the proposal is renewed
 const AT_ONCE = 25 // series in one dialog
 const LINE = { autocomplete: 'off', spellcheck: 'false', autocapitalize: 'off' }
 
-const post = (operation, body) => ask(`/monitors/${operation}`, { method: 'POST', body, patience: PATIENCE })
+const post = (operation, body) => ask(`/monitors/${operation}`, { method: 'POST', body, timeoutMs: TIMEOUT_MS })
 const propose = (body) => post('propose', body).catch((error) => (error instanceof Refused ? error : Promise.reject(error)))
 const apply = (body) => post('apply', { ...body, wait: 0 })
 const problem = (error) => element('p', { class: 'notice' }, users(error.detail || error.message))

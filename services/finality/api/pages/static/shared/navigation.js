@@ -23,7 +23,7 @@ function offerMenu() {
 export async function showNavigation() {
   showZone()
   offerMenu()
-  const used = await ask('/features', { patience: 5000 }).catch((error) => {
+  const used = await ask('/features', { timeoutMs: 5000 }).catch((error) => {
     if (!(error instanceof Refused)) throw error
     return error.status === 401 ? [] : null
   })

@@ -2,7 +2,7 @@
 
 const WEEKDAYS = ['Sunday', 'Monday', 'Tuesday', 'Wednesday', 'Thursday', 'Friday', 'Saturday', 'Sunday']
 const NICKNAMES = { '@hourly': '0 * * * *', '@daily': '0 0 * * *', '@weekly': '0 0 * * 0', '@monthly': '0 0 1 * *' }
-const MOST_TIMES = 6
+const MAX_TIMES = 6
 
 const listed = (items) => new Intl.ListFormat('en-GB').format(items.map(String))
 const two = (number) => String(number).padStart(2, '0')
@@ -26,9 +26,9 @@ function timesInWords(minuteField, hourField) {
   const minutes = numbersOf(minuteField, 59)
   const hours = numbersOf(hourField, 23)
   if (hourField === '*' && stepOf(minuteField, 60)) return every(stepOf(minuteField, 60), 'minute')
-  if (!minutes || minutes.length > MOST_TIMES) return null
+  if (!minutes || minutes.length > MAX_TIMES) return null
   if (stepOf(hourField, 24)) return `${every(stepOf(hourField, 24), 'hour')}, ${minutes.join() === '0' ? 'on the hour' : `at minute ${listed(minutes)}`}`
-  if (!hours || hours.length * minutes.length > MOST_TIMES) return null
+  if (!hours || hours.length * minutes.length > MAX_TIMES) return null
   return `at ${listed(hours.flatMap((hour) => minutes.map((minute) => `${two(hour)}:${two(minute)}`)))}`
 }
 
@@ -37,7 +37,7 @@ function daysInWords(dayField, weekdayField) {
   if (weekdayField === '*' && dayField === '*') return 'every day'
   if (weekdayField === '*') {
     const days = numbersOf(dayField, 31)
-    return days && days.length <= MOST_TIMES ? `on day ${listed(days)} of each month` : null
+    return days && days.length <= MAX_TIMES ? `on day ${listed(days)} of each month` : null
   }
   const named = weekdayField.replace(/[a-z]{3}/gi, (name) => WEEKDAYS.findIndex((day) => day.toLowerCase().startsWith(name.toLowerCase())))
   const weekdays = dayField === '*' ? numbersOf(named, 7) : null

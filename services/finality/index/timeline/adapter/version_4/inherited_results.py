@@ -6,8 +6,6 @@ two rules. Only a success clears a failure. An outcome remains valid until a fur
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 import msgspec
 
 from finality.core.contracts.contract import Contract
@@ -16,13 +14,11 @@ from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.event import ENDED
 from finality.core.jobs.entry_flags import OVERDUE
 from finality.index.miss_definition import miss_cause
+from finality.index.runs import StoredRun
 from finality.index.series_members import DAY, is_placeholder_key
-from finality.index.timeline.adapter.earlier_results import EarlierResult, pending_cause
+from finality.index.timeline.adapter.earlier_results import EarlierResult
 from finality.index.timeline.adapter.time_limits import missed_limit
 from finality.index.timeline.adapter.version_4.attempt_metrics import decode_result, failed_at
-
-if TYPE_CHECKING:
-    from finality.index.runs import Run
 
 __all__ = [
     "apply_earlier_result",
@@ -42,13 +38,13 @@ _FAILED = 1
 _DECIDED = 2
 
 
-def is_reopened(run: Run) -> bool:
+def is_reopened(run: StoredRun) -> bool:
     """Whether an entry amends an outcome because the job is open again. Its outcome is then not a result."""
     is_open_amendment = run.kind == "amendment" and run.phase not in ENDED and "CONFLICT" not in run.marks
     return is_open_amendment and not run.attempt_history and run.outcome in ("UNPROVEN", "EXPIRED")
 
 
-def inherit_result(run: Run, earlier: Run) -> bool:
+def inherit_result(run: StoredRun, earlier: StoredRun) -> bool:
     """Copy the result of an earlier entry to a run that has none of its own, and return whether it was copied.
 
     The earlier entries can be passed oldest first or newest first.
@@ -71,7 +67,7 @@ def inherit_result(run: Run, earlier: Run) -> bool:
     return True
 
 
-def inherit_own_miss(run: Run, earlier: Run) -> bool:
+def inherit_own_miss(run: StoredRun, earlier: StoredRun) -> bool:
     """Give a run with reruns the time of the miss that they follow, and return whether it was new.
 
     A failure that only waits for its rerun is no miss yet, unless that rerun outlasts its timer.
@@ -89,7 +85,7 @@ def inherit_own_miss(run: Run, earlier: Run) -> bool:
     return bool(run.own_miss_ns)
 
 
-def apply_earlier_result(run: Run) -> None:
+def apply_earlier_result(run: StoredRun) -> None:
     """Update a run's fields from its inherited result, where that result counts. The call is idempotent."""
     earlier = run.earlier
     if earlier is None or run.carried_miss is not None or run.attempt_history:
@@ -120,7 +116,7 @@ def apply_earlier_result(run: Run) -> None:
         run.marks = (*run.marks, OVERDUE)
 
 
-def overdue_time(run: Run, contract: Contract | None, certified_ns: int) -> int:
+def overdue_time(run: StoredRun, contract: Contract | None, certified_ns: int) -> int:
     """Return when an open retry or rerun becomes overdue, in ns, or 0 if it never does.
 
     This covers only attempts for which the state machine has no timer of its own.
@@ -153,7 +149,7 @@ def _weight(result: EarlierResult) -> int:
     return _FAILED if result.cause else _CANCELLED
 
 
-def _restore_cancellation(run: Run, earlier: EarlierResult) -> None:
+def _restore_cancellation(run: StoredRun, earlier: EarlierResult) -> None:
     """Give a reopened run its outcome back. That was CANCELLED, because any other would have replaced `earlier`."""
     for name in _RESULT_FIELDS:
         setattr(run, name, getattr(earlier, name))
@@ -165,7 +161,7 @@ def _restore_cancellation(run: Run, earlier: EarlierResult) -> None:
         _carry(run, earlier)
 
 
-def _result_from_input(run: Run) -> EarlierResult | None:
+def _result_from_input(run: StoredRun) -> EarlierResult | None:
     """Return the result of an earlier attempt that the validator has added to the run's metrics."""
     if run.kind != "amendment" or (run.attempts or 1) == 1:
         return None
@@ -187,19 +183,19 @@ def _result_from_input(run: Run) -> EarlierResult | None:
     )
 
 
-def _supersedes(result: EarlierResult | None, found: EarlierResult, run: Run) -> bool:
+def _supersedes(result: EarlierResult | None, found: EarlierResult, run: StoredRun) -> bool:
     """Whether an entry's result is the success or the miss of a later attempt than the one from the input log."""
     if result is None or _weight(result) < _DECIDED or result.outcome == "CANCELLED":
         return False
     return result.ended_attempt > found.attempts and not _has_since_ended(run, result)
 
 
-def _has_since_ended(run: Run, overdue: EarlierResult) -> bool:
+def _has_since_ended(run: StoredRun, overdue: EarlierResult) -> bool:
     """Whether an entry has the ending of an attempt that a timer found overdue. Its own times then decide."""
     return overdue.phase not in ENDED and run.phase in ENDED and not _is_later_attempt(run, overdue)
 
 
-def _first_message(run: Run, earlier: Run, found: EarlierResult) -> str:
+def _first_message(run: StoredRun, earlier: StoredRun, found: EarlierResult) -> str:
     """Return the message of the first entry with a result from the input log, which is that attempt's error."""
     result, _ = decode_result(run.metrics)
     if result is None or not result.has_message:
@@ -211,21 +207,21 @@ def _first_message(run: Run, earlier: Run, found: EarlierResult) -> str:
     return run.earlier_message if run.earlier == found else run.message
 
 
-def _carry(run: Run, earlier: EarlierResult) -> None:
+def _carry(run: StoredRun, earlier: EarlierResult) -> None:
     run.carried_miss = earlier.cause
     is_cancelled = run.phase == "CANCELLED" and earlier.phase in ENDED  # Its message does not explain the miss.
     if run.earlier_message or is_cancelled:
         run.message = run.earlier_message
 
 
-def _is_decided(run: Run) -> bool:
+def _is_decided(run: StoredRun) -> bool:
     """Whether an entry itself is a success or a miss. After a cancelled rerun, the earlier miss still counts."""
     if run.outcome == "CANCELLED" and (run.reruns or (run.attempts or 1) > 1):
         return False
     return run.carried_miss is None and (run.outcome == "SATISFIED" or bool(run.miss)) and not is_reopened(run)
 
 
-def _latest_result(run: Run) -> tuple[EarlierResult | None, str]:
+def _latest_result(run: StoredRun) -> tuple[EarlierResult | None, str]:
     """The result that counts after this entry, and its error message."""
     own = _own_result(run)
     earlier = run.earlier
@@ -235,11 +231,11 @@ def _latest_result(run: Run) -> tuple[EarlierResult | None, str]:
     return own, run.message if own.cause else ""
 
 
-def _own_result(run: Run) -> EarlierResult | None:
+def _own_result(run: StoredRun) -> EarlierResult | None:
     has_ended = bool(run.outcome) or run.phase in ENDED
     if not (has_ended or run.marks or "deadline" in run.delta) or run.carried_miss is not None or is_reopened(run):
         return None
-    cause = run.miss or miss_cause(pending_cause(run), run.phase, run.contract[0], ())
+    cause = run.miss or miss_cause(run.pending_cause, run.phase, run.contract[0], ())
     if not (cause or run.outcome):
         return None
     is_empty_slot = is_placeholder_key(run.job) and not run.start
@@ -249,7 +245,7 @@ def _own_result(run: Run) -> EarlierResult | None:
     return EarlierResult(cause, bool(run.miss), missed_ns, run.time_ns, run.attempts or 1, len(run.reruns), **fields)
 
 
-def _latest_end(run: Run) -> int:
+def _latest_end(run: StoredRun) -> int:
     """Return the time by which a run without an outcome had ended.
 
     Its entry has no end, and its log time is that of the previous tick. A run that started between the two is no
@@ -260,7 +256,7 @@ def _latest_end(run: Run) -> int:
     return max(run.time_ns, min(run.certified_ms * 10**6, run.time_ns + _LOG_LAG))
 
 
-def _has_failed(run: Run, earlier: EarlierResult) -> bool:
+def _has_failed(run: StoredRun, earlier: EarlierResult) -> bool:
     """Whether the earlier result is a failure.
 
     An ending that did not definitely miss a requirement counts only if Finality started a rerun for it.
@@ -269,7 +265,7 @@ def _has_failed(run: Run, earlier: EarlierResult) -> bool:
     return bool(earlier.cause) and (is_certain or earlier.is_from_input)
 
 
-def _is_later_attempt(run: Run, earlier: EarlierResult) -> bool:
+def _is_later_attempt(run: StoredRun, earlier: EarlierResult) -> bool:
     """Whether the entry belongs to a later attempt of the same run.
 
     If not, it corrects the same attempt, or belongs to a much later run with the same key.
