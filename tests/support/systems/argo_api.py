@@ -89,9 +89,9 @@ class _CallingOutlet:
 
 @contextmanager
 def collecting(
-    folder: Path, count: int, make: Callable[[int], Box], send: Callable[[Sequence[Event]], None]
+    folder: Path, count: int, make: Callable[[int], Box], send: Callable[[Sequence[Event]], None], settings: str = ""
 ) -> Iterator[tuple[Context, Client, Collector]]:
-    """A collector at a new stand-in, which gives each batch of events to `send`."""
+    """A collector at a new stand-in, which gives each batch to `send`. `settings` are for `[kubernetes]`."""
     with ExitStack() as opened:
         api = opened.enter_context(ArgoApi(count, make))
         threading.Thread(target=api.serve_forever, args=(0.05,), daemon=True).start()
@@ -101,7 +101,8 @@ def collecting(
         parts["context"] = {"cluster": "c", "user": "c"}
         lists = {f"{kind}s": [{"name": "c", kind: entry}] for kind, entry in parts.items()}
         (folder / "kubeconfig").write_text(json.dumps({"current-context": "c", **lists}))
-        (folder / "finality.toml").write_text('[sites.unused]\nkafka = {"bootstrap.servers" = "unused.invalid:9092"}\n')
+        site = '[sites.unused]\nkafka = {"bootstrap.servers" = "unused.invalid:9092"}\n'
+        (folder / "finality.toml").write_text(f"{site}[kubernetes]\n{settings}\n")
         context = load_context(str(folder / "finality.toml"))
         client = Client(login_of(str(folder / "kubeconfig"), ""))
         opened.callback(client.close)

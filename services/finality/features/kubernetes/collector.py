@@ -7,7 +7,6 @@ are sent. Finalizers are changed. Only then does the position move past the batc
 from __future__ import annotations
 
 import time
-from collections import deque
 from collections.abc import Callable
 
 from finality.core.errors import Rejected
@@ -49,7 +48,7 @@ class Collector:
         self._unlisted: dict[str, set[str]] = {}  # open jobs that the current list has not shown yet
         self._batch: list[Event] = []
         self._ended: set[tuple[str, str]] = set()
-        self._finalizers: deque[tuple[JobName, bool]] = deque()
+        self._finalizers: dict[JobName, bool] = {}  # whether to add or to remove each one
         self._versions: dict[str, str] = {}
         self._has_grown = self._has_changed = False
         self._saved_at = 0.0
@@ -91,12 +90,13 @@ class Collector:
             self.save()
         if self._batch:
             self._outlet.send(self._events.finished(self._batch))
-            self.sent, self._batch = self.sent + len(self._batch), []
-        while self._finalizers:
+            self.sent += len(self._batch)
+            self._batch = []
+        for job_name, is_wanted in list(self._finalizers.items()):
             if not may_go_on():
                 return
-            self._set_finalizer(*self._finalizers[0])
-            self._finalizers.popleft()
+            self._set_finalizer(job_name, is_wanted)
+            del self._finalizers[job_name]
         for name, job in self._ended:
             self._state.open[name].pop(job, None)
         self._has_changed = self._has_changed or bool(self._ended or self._versions)
@@ -132,10 +132,13 @@ class Collector:
         else:
             self._track(stream.name, events)
             self._batch += changed
-        if stream.resource == JOBS and (has_left or not is_deleted):
+        if stream.resource == JOBS:
+            # Only a Job's latest version counts. A request for each stale one would slow a collector that is behind.
+            self._finalizers.pop(JobName.of(found), None)
             is_wanted = self._options.finalizer and events[0].phase not in ENDED
-            if is_wanted != (FINALIZER in found["metadata"].get("finalizers", ())):
-                self._finalizers.append((JobName.of(found), is_wanted))
+            exists = has_left or not is_deleted
+            if exists and is_wanted != (FINALIZER in found["metadata"].get("finalizers", ())):
+                self._finalizers[JobName.of(found)] = is_wanted
 
     def _still_exists(self, item: Item) -> bool:
         """Whether an object that a watch reported as deleted still exists, because it only left the label selector."""
