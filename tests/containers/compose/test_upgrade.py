@@ -1,5 +1,4 @@
-"""Services of an older release are replaced by today's while events flow, and these by the old ones again: nothing is
-lost, nothing is told twice."""
+"""A rolling upgrade, its rollback and the switch to the newest fold version lose and repeat nothing under load."""
 
 from __future__ import annotations
 
@@ -9,6 +8,7 @@ from typing import NamedTuple
 
 import pytest
 
+from finality.core.log.genesis import FOLD_VERSION
 from support.engine.engine import Engine
 from support.engine.load import Load
 from support.engine.project import SERVICES, Project, running
@@ -60,13 +60,27 @@ def old(request: pytest.FixtureRequest, engine: Engine, tmp_path: Path) -> Proje
     return Project(engine, OLD_CONFIG, *overrides, image=OLD_IMAGE)
 
 
+def fold_version(project: Project, site: str) -> int:
+    (status,) = project.finality("site", "status", "--site", site, "--json").document["sites"]
+    return status["fold"]
+
+
 def test_an_upgrade_one_service_after_the_other_and_back(old: Project, engine: Engine, tmp_path: Path) -> None:
     """These services keep no job index and no notes. `tests/serve/test_rollback.py` covers those."""
     new = Project(engine, OLD_CONFIG)
     with running(old):
-        load = Load(new, tmp_path, 2 * len(SERVICES))
-        for release in (new, old):
+        load = Load(new, tmp_path, 3 * len(SERVICES) + 2)
+        for release in (new, old, new):
             for service in SERVICES:
                 with load.replaying_next_batch():
                     release.start(service)
+            if release is old:
+                load.judge()  # The rollback must work by itself, before the next upgrade could repair anything.
+        assert fold_version(new, "primary") < FOLD_VERSION
+        with load.replaying_next_batch():
+            new.do("site", "fold", FOLD_VERSION, "--wait", "150")
+        with load.replaying_next_batch():
+            new.compose("restart r1")  # This voter must restore its state across the switch.
         load.judge()
+        assert fold_version(new, "primary") == FOLD_VERSION
+        assert fold_version(new, "dr") == FOLD_VERSION

@@ -30,15 +30,21 @@ class Load:
         self._files = [folder / f"{number}.csv" for number in range(pieces)]
         for number, path in enumerate(self._files):
             path.write_bytes(b"\n".join(rows[number * size : (number + 1) * size]) + b"\n")
-        self.truth: Outcomes = {
-            f"default/google-borg/default/job/{ident}": (row.phase, row.outcome)
-            for ident, row in truth_of_rows(rows).items()
-        }
+        self._replayed: list[bytes] = []
         project.do("contracts", "apply", packaged("contracts/borg.yaml"), "--wait", "150")
+
+    @property
+    def truth(self) -> Outcomes:
+        """The expected phase and outcome of each job in the batches that have been replayed."""
+        return {
+            f"default/google-borg/default/job/{ident}": (row.phase, row.outcome)
+            for ident, row in truth_of_rows(self._replayed).items()
+        }
 
     @contextmanager
     def replaying_next_batch(self) -> Iterator[None]:
         """Replay the next batch during the block. When the block exits, the batch is in Kafka."""
+        self._replayed += self._files[0].read_bytes().splitlines()
         words = ["replay", "--source", "google-borg", "--rate", str(RATE), str(self._files.pop(0))]
         process = subprocess.Popen(
             [*self._project.engine.inside, sys.executable, "-m", "finality", "--config", self._project.config, *words],
@@ -55,8 +61,8 @@ class Load:
             process.wait()
 
     def judge(self) -> None:
-        """After the last batch, verify that both sites have the expected outcomes, each published exactly once."""
-        assert not self._files
+        """Verify that both sites have the expected outcomes, each published exactly once."""
+        assert self._replayed
         self._project.await_published()
         self._project.await_outcomes(self.truth)
         self._project.do("verify")
