@@ -27,6 +27,7 @@ __all__ = [
     "Backlog",
     "condition_backlog",
     "is_repeat",
+    "is_retried_for",
     "next_message",
     "update_at",
 ]
@@ -125,6 +126,14 @@ def next_message(
 def is_repeat(before: DeliveryState | None, message: DeliveryState) -> bool:
     """Whether `message` repeats the receiver's previous message, and so has the same ID."""
     return before is not None and before.how != "refused" and before.identity == message.identity
+
+
+def is_retried_for(told: DeliveryState | None, sequence: int) -> bool:
+    """Whether an opening that is being retried certainly names the miss with this sequence number.
+
+    Only its newest miss is certain, because a silence may have kept an older one out of the first attempt.
+    """
+    return told is not None and told.how == "doubtful" and told.open and not told.reminders and told.covers == sequence
 
 
 def _is_past_condition(alert: StoredAlert) -> bool:

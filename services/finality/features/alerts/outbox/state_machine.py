@@ -21,7 +21,7 @@ from finality.features.alerts.outbox.future_times import correct_future_times
 from finality.features.alerts.outbox.merge_budget_alerts import merge_budget, stands_for_others
 from finality.features.alerts.outbox.miss_records import MAX_LINKS, MAX_MISSES, Closing, Miss, Receipt
 from finality.features.alerts.outbox.miss_table import MissTable
-from finality.features.alerts.outbox.next_message import GATHER_MS, GIVEN_UP_MS, Backlog
+from finality.features.alerts.outbox.next_message import GATHER_MS, GIVEN_UP_MS, Backlog, is_retried_for
 from finality.features.alerts.outbox.receipts import Receiver, backlog_of, receipts_of, why_unmatched
 from finality.features.alerts.outbox.relapses import shows_recovery
 from finality.features.alerts.outbox.team_destinations import NO_CHOICES, TeamChoices
@@ -534,8 +534,9 @@ class Outbox:
             for key, receipt in receipts.items():
                 miss = self.misses.changed[key] = self.misses.all[key]
                 if receipt.is_waiting and not (name in miss.receipts and miss.receipts[name].is_waiting):
-                    miss.joined = now  # No earlier message has covered it.
-                    self._renumber(miss, now)
+                    miss.joined = now
+                    if not is_retried_for(alert.told.get(name), miss.sequence):  # No earlier message covers it.
+                        self._renumber(miss, now)
                 miss.receipts[name] = receipt
         self.backlogs[ident] = {one.name: backlog_of(alert, own, one.name, silenced) for one, own in audience if own}
 
