@@ -127,6 +127,7 @@ class SimulatedRun:
     predates_contract: bool = False
     version: ContractTerms | None = None  # the contract that it started under, if its series' contract changes
     labels: dict = field(default_factory=dict)
+    interval_end: float = inf  # when the rolling interval that it was started for ended
     names_slot: bool = True  # Its canonical events include the scheduled time.
     rerun_endings: tuple[str, ...] = ()  # how its first reruns end. Further ones succeed.
     actions: list[float] = field(default_factory=list)  # when Finality started an automatic action for it
@@ -150,6 +151,11 @@ class SimulatedRun:
     @property
     def has_slot(self):
         return self.terms.grace is not None and self.trigger == "scheduled"
+
+    @property
+    def slot(self):
+        """When the grace period began. An interval's run is `due` when it starts, which can be within that period."""
+        return min(self.due, self.interval_end)
 
     @property
     def series_key(self):
@@ -290,7 +296,7 @@ class Company:
         if not self.period:  # In a story, an interval that has a run has no slot, unless the run was reported late.
             slotted = [run for run in slotted if not (run.terms.is_rolling and _is_reported_in_time(run))]
         slotted.sort(key=lambda run: bool(run.started_by("scheduler")))  # An empty slot wins within a minute.
-        near = [run for run in slotted if 0 <= run.due - time < 60]  # The key has no seconds.
+        near = [run for run in slotted if 0 <= run.slot - time < 60]  # The key has no seconds.
         near += [run for run in slotted if abs(run.due - time) < self.period / 2]  # An interval's slot can drift.
         near += [run for run in slotted if not self.period and _is_early_for(run, time)]
         near += [run for run in slotted if self._follows_lost_run(run) and 0 < time - run.due < run.terms.period]
@@ -306,7 +312,7 @@ class Company:
 
 def _is_reported_in_time(run):
     reports = [report for attempt in run.started_by("scheduler") for report in attempt.reports]
-    return any(report.at + report.delay <= run.due + run.terms.grace for report in reports)
+    return any(report.at + report.delay <= run.slot + run.terms.grace for report in reports)
 
 
 def _is_early_for(run, minute):

@@ -227,7 +227,7 @@ class StoryJob:
             run = self.start(scenario, slot, slot + schedule.period + BEHIND_S, slot)
         else:
             due = slot if fixed_slot or scenario.ending == "absent" else created
-            run = self.start(scenario, due, created, fixed_slot)
+            run = self.start(scenario, due, created, fixed_slot, interval_end=inf if fixed_slot else slot)
         self._has_run_under_contract = True
         if not schedule.is_rolling:
             self.next_slot = schedule.next_slot(slot)
