@@ -8,9 +8,9 @@ restart with the latest 10 missed slots.
 from __future__ import annotations
 
 from bisect import bisect_left, insort
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from heapq import heappop, heappush
-from itertools import pairwise
+from itertools import islice, pairwise, takewhile
 
 from finality.calendar.compiled import schedule_of
 from finality.calendar.days_off import NEVER
@@ -42,6 +42,7 @@ class Intervals(Timetable):
         self._windows: dict[int, int] = {}  # For each empty slot, only a run from this time on can have prevented it.
         self._added: set[int] = set()
         self._counts_from = 0  # the start of the next slot's window, if a late report has moved that slot out of step
+        self._reopened = range(0)  # the time by which `reach_back` has moved the start of the first interval
         self._restart(since or upto)
         if self._end <= upto and not keeps_phase:
             self._restart(upto)
@@ -98,6 +99,14 @@ class Intervals(Timetable):
         super().start_at(first)
         self._restart(first)
 
+    def reach_back(self, first: int) -> None:
+        """Start the first interval at the time `first` instead of `known_from`, and add the slots that are lacking."""
+        self._reopened = range(first, self._reopened.stop or self.known_from + 1)
+        self.known_from = first
+        self.resumed_at = min(self.resumed_at, first)
+        self._runs_ahead = sorted({*self._runs_ahead, *self._run_times})
+        self._recount(first)
+
     def wake_time(self) -> int:
         """Return the log time at which the current interval is missed, or at which the next recorded run
         restarts it.
@@ -118,8 +127,8 @@ class Intervals(Timetable):
                 self.upto = max(self.upto, log_time - self.grace)
                 break
             if self._end > self.resumed_at or self._counts_from:
-                (self.unjudged if 0 < self.since <= blind_until else missed).append(self._end)
-                self._record(self._end, self._counts_from)
+                slot = self._record(self._end, self._counts_from)
+                (self.unjudged if 0 < self.since <= blind_until else missed).append(slot)
             self.upto = max(self.upto, self._end)
             self._restart(self._end)
         return missed
@@ -135,38 +144,64 @@ class Intervals(Timetable):
 
     def _recount(self, at: int) -> None:
         """Add the slots that are lacking on either side of a run that was reported after its slot."""
-        place = bisect_left(self._run_times, at)
-        times = [*self._run_times, NEVER][max(0, place - 1) : place + 2]
+        starts = self._run_times
+        if self.known_from in self._reopened:
+            starts = [self.known_from, *(time for time in starts if time > self.known_from)]
+        place = bisect_left(starts, at)
+        times = [*starts, NEVER][max(0, place - 1) : place + 2]
         is_late = at in times and (self._is_in_a_window(at) or 0 < self._counts_from <= at < self.since)
         for before, after in pairwise(times) if is_late else ():
+            if before in self._reopened:
+                self._add_leading(before - before % _SECOND, after)
             if before == at or self._is_in_a_window(before):
                 self._add_lacking(before - before % _SECOND, after)
 
+    def _standing(self, before: int, after: int) -> list[int]:
+        return [slot for slot, since in self._windows.items() if before < since and slot + self.grace < after]
+
+    def _add_leading(self, before: int, after: int) -> None:
+        """Add the slots between two runs that are at least a whole interval before the first one that stands."""
+        last = min(self._standing(before, after), default=0) - self.schedule.interval
+        for slot in takewhile(lambda end: end <= last, islice(self._bounds(before), 1, 1 + _KEPT)):
+            self.emptied.add(self._record(slot, before + _SECOND))
+
     def _add_lacking(self, before: int, after: int) -> None:
-        interval = self.schedule.interval
-        standing = sum(before < since and slot + self.grace < after for slot, since in self._windows.items())
+        standing = len(self._standing(before, after))
+        bounds = islice(self._bounds(before), standing, standing + 1 + _KEPT)
+        start = next(bounds)
         if after > self.upto + self.grace:  # `decide` has not reached the next run, and will find the remaining slots.
-            if self.since != before + standing * interval:
-                self._restart(before + standing * interval)
+            if self.since != start or self._counts_from:
+                self._restart(start)
                 self._counts_from = before + _SECOND if standing or self._end <= self.resumed_at else 0
             return
-        for slot in range(before + interval, after - self.grace, interval)[standing:][:_KEPT]:
-            while slot in self._windows:
-                slot -= _SECOND
-            self.emptied.add(slot)
-            self._record(slot, before + _SECOND)
+        for slot in takewhile(lambda end: end + self.grace < after, bounds):
+            self.emptied.add(self._record(slot, before + _SECOND))
 
-    def _record(self, slot: int, since: int) -> None:
-        """Remember an empty slot. `since` is the start of its window if it is out of step, and otherwise 0."""
-        if since or any(other != slot and other // _MINUTE == slot // _MINUTE for other in self._windows):
+    def _bounds(self, start: int) -> Iterator[int]:
+        """Yield `start`, and then the end of each further interval without a run."""
+        while True:
+            yield start
+            start = self.schedule.due_after(start)
+
+    def _record(self, slot: int, since: int) -> int:
+        """Remember an empty slot, and return its time, which is a little earlier if another slot has that time.
+
+        `since` is the start of its window if it is out of step, and otherwise 0.
+        """
+        while slot in self._windows:
+            since = since or slot - self.schedule.interval + _SECOND
+            slot -= _SECOND
+        if since or any(other // _MINUTE == slot // _MINUTE for other in self._windows):
             self._added.add(slot)
         self._windows[slot] = since or slot - self.schedule.interval + _SECOND
-        for oldest in sorted(self._windows.keys() - self.emptied)[: max(0, len(self._windows) - _KEPT)]:
+        for oldest in sorted(self._windows.keys() - self.emptied - {slot})[: max(0, len(self._windows) - _KEPT)]:
+            self._reopened = range(0)
             self._added.discard(oldest)
             del self._windows[oldest]
+        return slot
 
     def _is_in_a_window(self, at: int) -> bool:
-        return any(self._is_in_window(at, slot) for slot in self._windows)
+        return at in self._reopened or any(self._is_in_window(at, slot) for slot in self._windows)
 
     def _is_in_window(self, at: int, slot: int) -> bool:
         return self._windows[slot] <= at <= slot + self.grace

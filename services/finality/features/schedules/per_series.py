@@ -1,14 +1,15 @@
 """The timetable of a contract with `per: series`, in which each series and `splitBy` value must run separately.
 
 A first run that is reported up to an hour late, and is not marked as history, has the slots since then judged too, back
-to the validator's start. Under `successEvery`, a series that first runs after the contract was applied counts its
-interval from the start of that run, whatever its result.
+to the validator's start, even if later runs were reported before it. Under `successEvery`, a series that first runs
+after the contract was applied counts its interval from the start of that run, whatever its result.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_right, insort
 from collections.abc import Iterable
+from dataclasses import dataclass
 from itertools import islice
 from typing import NamedTuple
 
@@ -36,15 +37,18 @@ class OwnerNote(NamedTuple):
     since: int = 0
 
 
-class _Owed(NamedTuple):
+@dataclass
+class _Owed:
     """The timetable of one series, with its `splitBy` values, under `per: series`.
 
-    `starts` holds its runs' start times in order, from the last one before the undecided slots.
+    `starts` holds its runs' start times in order, from the last one before the undecided slots. `first` is the
+    earliest start that it has had.
     """
 
     owner: Owner
     timetable: Timetable
     starts: list[int]
+    first: int
 
 
 class PerSeries(Timetable):
@@ -76,8 +80,8 @@ class PerSeries(Timetable):
     def notes(self) -> tuple[OwnerNote, ...]:
         """Return the state of each expected series, for the checkpoint from which another validator can continue."""
         return tuple(
-            OwnerNote(owner, starts[0] // 10**6, timetable.since // 10**6)
-            for owner, timetable, starts in self._owed.values()
+            OwnerNote(owed.owner, owed.starts[0] // 10**6, owed.timetable.since // 10**6)
+            for owed in self._owed.values()
         )
 
     def enrol(self, run: StartedRun) -> None:
@@ -88,15 +92,18 @@ class PerSeries(Timetable):
         if run.is_unscheduled or not run.owner.key[0] or run.owner.key in self._owed:
             return
         if run.at >= self.upto - SILENCE or self._silent_from(run.at) > self.upto:
-            is_import = run.is_history or run.at < self.upto - _LATEST_REPORT
-            upto = self.upto if is_import else min(self.upto, max(run.at, self._reopens_from))
-            self._add(run.owner, run.at, max(run.at, upto), upto)
-            self.of(run).known_from = max(run.at, upto)
+            since = self._expected_from(run)
+            self._add(run.owner, run.at, since, min(self.upto, since))
+            self.of(run).known_from = since
+
+    def close_past(self) -> None:
+        """Keep a late first run from making a miss of any slot that has been decided so far."""
+        self._reopens_from = max(self._reopens_from, self.upto)
 
     def retire(self, owner: Owner) -> None:
         """Stop expecting runs of a series, with these `splitBy` values, until it runs again."""
         if (owed := self._owed.pop(owner.key, None)) is not None:
-            self._reopens_from = max(self._reopens_from, self.upto)
+            self.close_past()
             self._bytes -= len(ascii(owed.owner))
             self.is_changed = True
             self.is_full = False
@@ -123,11 +130,11 @@ class PerSeries(Timetable):
             self._whole.span = self.span
             self._whole.began(run)
             self._whole.emptied.clear()
+        slot = timetable.began(run)
         if not run.is_unscheduled:
             self._note_start(run)
             if (owed := self._owed.get(run.owner.key)) is not None:
-                insort(owed.starts, run.at)
-        slot = timetable.began(run)
+                self._add_start(owed, run)
         self._wake_at = min(self._wake_at, timetable.wake_time())
         return slot
 
@@ -149,8 +156,8 @@ class PerSeries(Timetable):
         """Start checking the contract at the time `first`, and each series at its own first run."""
         super().start_at(first)
         self._whole.start_at(first)
-        for _, timetable, starts in self._owed.values():
-            timetable.start_at(starts[0])
+        for owed in self._owed.values():
+            owed.timetable.start_at(owed.first)
 
     def wake_time(self) -> int:
         """Return the earliest log time at which any series can have a missed slot."""
@@ -166,14 +173,14 @@ class PerSeries(Timetable):
             count = max(1, min(10, AT_ONCE // (1 + len(self._owed))))
             log_time = min(log_time, self.closes_at(self._nth_slot(self.upto, count)))
         self._whole.moved()  # This lets it forget the runs that have a timetable of their own.
-        first = min((owed.starts[0] for owed in self._owed.values()), default=NEVER)
+        first = min((owed.first for owed in self._owed.values()), default=NEVER)
         found = [miss for miss in self._whole.misses(log_time, blind_until) if miss[0] < first]
         self._reopens_from = max([self._reopens_from, *(slot for slot, _ in found)])
         timetables = [self._whole, *(owed.timetable for owed in self._owed.values())]
         for owed in list(self._owed.values()):
             found += [(slot, owed.owner) for slot in owed.timetable.take_emptied(blind_until)]
             for slot in owed.timetable.decide(log_time, blind_until):
-                if slot > owed.starts[0] and not self._has_aged(owed, slot):
+                if slot > owed.first and not self._has_aged(owed, slot):
                     found.append((slot, owed.owner))
                 elif slot > owed.starts[-1]:
                     self.retire(owed.owner)
@@ -191,10 +198,22 @@ class PerSeries(Timetable):
             self.is_full = True
             return
         timetable = timetable_of(self.contract, upto, since if upto else 0, self._keeps_phase)
-        self._owed[owner.key] = _Owed(owner, timetable, [last])
+        self._owed[owner.key] = _Owed(owner, timetable, [last], last)
         self._bytes += len(ascii(owner))
         self._wake_at = min(self._wake_at, timetable.wake_time())
         self.is_changed = True
+
+    def _add_start(self, owed: _Owed, run: StartedRun) -> None:
+        """Record a start. If it precedes the series' first known run, the series is expected from then on."""
+        insort(owed.starts, run.at)
+        if (since := self._expected_from(run)) < owed.first == owed.timetable.known_from:
+            owed.timetable.reach_back(since)
+            self.is_changed = True
+        owed.first = min(owed.first, run.at)
+
+    def _expected_from(self, first: StartedRun) -> int:
+        is_import = first.is_history or first.at < self.upto - _LATEST_REPORT
+        return max(first.at, self.upto if is_import else min(self.upto, self._reopens_from))
 
     def _earliest_interval(self) -> int:
         return min((owed.timetable.since for owed in self._owed.values()), default=self._whole.since)

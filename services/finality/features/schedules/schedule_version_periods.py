@@ -14,7 +14,7 @@ from finality.calendar.days_off import NEVER
 from finality.core.contracts.contract import Contract
 from finality.features.schedules.contract_versions import Version
 from finality.features.schedules.expected_runs import Decided
-from finality.features.schedules.per_series import owners_of, timetable_for
+from finality.features.schedules.per_series import PerSeries, owners_of, timetable_for
 from finality.features.schedules.timetable import StartedRun, Timetable
 from finality.features.schedules.validation_and_slots import fault_of
 
@@ -100,6 +100,8 @@ class Periods:
         last = self.all[-1] if self.all and self.all[-1].until == NEVER else None
         self._versions.append(version)
         if contract is not None and last is not None and _has_same_slots(contract, last.timetable.contract):
+            if isinstance(last.timetable, PerSeries) and _selection(contract) != _selection(last.timetable.contract):
+                last.timetable.close_past()  # The earlier runs of a newly selected series have not been read.
             last.timetable.use(contract)
             return
         if last is not None:

@@ -11,7 +11,7 @@ followed, or if it was decided more than an hour before the checkpoint from whic
 from __future__ import annotations
 
 from collections.abc import Iterable
-from itertools import islice
+from itertools import islice, takewhile
 from typing import Any, NamedTuple
 
 from finality.calendar.compiled import schedule_of
@@ -186,6 +186,13 @@ class Timetable:
         self.upto = first - 1
         self._due = None
 
+    def reach_back(self, first: int) -> None:
+        """Also expect runs from the time `first` up to `known_from`. All runs of that time must be in memory."""
+        until = min(self.known_from, self.upto)
+        self.emptied.update(filter(self._is_empty, takewhile(lambda slot: slot <= until, self.schedule.slots(first))))
+        self.known_from = first
+        self.resumed_at = min(self.resumed_at, first)
+
     def wake_time(self) -> int:
         """Return the earliest log time at which the next slot can count as missed."""
         if self._due is None:
@@ -211,10 +218,13 @@ class Timetable:
                     break
                 due.append(slot)
         self.upto = over
-        empty = [slot for slot in due if slot not in self._filled or self._filled[slot].rank == Rank.ENDED_LATE]
+        empty = [slot for slot in due if self._is_empty(slot)]
         hidden = [slot for slot in empty if blind_until and slot - self.grace <= blind_until]
         self.unjudged += hidden
         return empty[len(hidden) :]
+
+    def _is_empty(self, slot: int) -> bool:
+        return slot not in self._filled or self._filled[slot].rank == Rank.ENDED_LATE
 
     def _correct(self, run: StartedRun, before: StartedRun, after: StartedRun) -> int | None:
         """Place a run again, and note the decided slots that this empties.

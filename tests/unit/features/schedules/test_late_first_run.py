@@ -38,3 +38,24 @@ def test_a_slot_that_the_whole_contract_has_missed_is_not_missed_again(watched):
 
 def test_an_imported_first_run_makes_no_decided_slot_a_miss(watched):
     assert missed_minutes(watched, SCHEDULES[0], 45, history=True) == [50]
+
+
+@pytest.mark.parametrize("phase", ["SUCCEEDED", "FAILED"])
+@pytest.mark.parametrize("schedule", SCHEDULES)
+@pytest.mark.parametrize(("is_history", "expected"), [(False, [15, 25, 45]), (True, [45])])
+def test_a_first_run_counts_although_a_later_one_was_reported_before_it(watched, schedule, phase, is_history, expected):
+    schedule = {"cron": "5-59/10 * * * *"} if "cron" in schedule else schedule
+    site = watched(db={"selector": {"job": "db-*"}, "expect": {**schedule, "grace": "1m", "per": "series"}})
+    for minute in range(5, 50, 10):
+        start = MIDNIGHT + minute * MINUTE
+        site.until(start + 5 * SECOND)
+        for name in ["db-us", "db-eu"] if minute == 35 else ["db-us"]:
+            site.send_events(run(name, f"{name}-{minute}", start, start + SECOND))
+    site.until(MIDNIGHT + 48 * MINUTE)
+    first = run("db-eu", "first", MIDNIGHT + 5 * MINUTE, MIDNIGHT + 5 * MINUTE + SECOND, phase=phase)
+
+    site.send_events([event | {"history": True} if is_history else event for event in first])
+    site.wait(MINUTE)
+
+    slots = [int(entry["slot"]) for entry in site.latest_entries.values() if entry.get("reason") == "NEVER_BEGAN"]
+    assert sorted((slot - MIDNIGHT) // MINUTE for slot in slots) == expected

@@ -82,6 +82,7 @@ def deliver(site, reports):
         pytest.param([(150, 36), (160, 135)], [61, 96, 121], 1, id="reveals a miss before itself"),
         pytest.param([(190, 190), (200, 50)], [61, 121], 1, id="a standing miss is not doubled"),
         pytest.param([(145, 65), (170, 170)], [61, 121, 125], 1, id="one run prevents two slots"),
+        pytest.param([(150, 31), (155, 91), (180, 180)], [61, 121, 151], 1, id="two runs one interval apart"),
     ],
 )
 def test_a_late_report_leaves_the_misses_of_a_punctual_one(watched, per, kind, reports, slots, misses):
