@@ -130,7 +130,8 @@ class ContractSchedule:
         run = with_stored_start(jobs, run)
         timetable = self._timetable_of(self.periods.of_run(run), run)
         period = timetable.unknown_period(run)
-        return run, list(runs_between(jobs, timetable.contract, run, period)) if period else []
+        rivals = runs_between(jobs, timetable.contract, run, period) if period else ()
+        return run, sorted(rivals, key=lambda rival: rival.job == run.job)  # Placing it last shows whom it displaces.
 
     def take(self, run: StartedRun, rivals: Iterable[StartedRun] = ()) -> bool:
         """Match a run to a slot, and return True if it fills one. Both arguments come from `look_up`.

@@ -129,6 +129,7 @@ def runs_between(
             name=stored.name,
             labels=member_of(stored.job, stored.labels, contract.split_by).labels,
             seen=run.seen,
+            reported=run.reported,  # A run that this one displaces has not had its new slot before then.
             succeeded=(stored.ended or 0) if stored.phase in contract.target_phases else 0,
             has_other_cause=trigger not in ("", "scheduled", *UNSCHEDULED),
         )

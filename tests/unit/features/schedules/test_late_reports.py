@@ -119,3 +119,18 @@ def test_a_run_that_started_after_the_grace_period_gets_no_slot(watched):
     site.send_events(events)
 
     assert slots_of(site, events) == [0]
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_run_that_a_late_report_displaces_gets_the_older_missed_slot(watched, restarts):
+    site = watched(db={"expect": {"cron": "0 * * * *", "grace": "90m"}})
+    displaced = punctual("displaced", MIDNIGHT + 2 * HOUR + 5 * MINUTE)
+    site.until(MIDNIGHT + 2 * HOUR + 6 * MINUTE)
+    site.send_events(displaced)
+    site.until(MIDNIGHT + 3 * HOUR)
+    if restarts:
+        site.restart_schedules()
+
+    site.send_events(punctual("late", MIDNIGHT + 2 * HOUR))
+
+    assert slots_of(site, displaced) == [MIDNIGHT + HOUR]
