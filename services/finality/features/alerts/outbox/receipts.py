@@ -112,7 +112,8 @@ def _decide(alert: StoredAlert, miss: Miss, receiver: Receiver, silence: str, is
         return Receipt("failed", detail="its settings changed before the notification was sent")
     if receiver.options is None:
         return Receipt("failed", detail=f"the site does not allow tenant {miss.tenant} to use this destination")
-    if silence:
+    has_notice = alert.cause == "NOT_JUDGED" and told is not None and told.open and told.how == "taken"
+    if silence and not has_notice:  # A notice gets no updates, so the silence would only hold back its ending.
         return Receipt("silenced", detail=silence)
     if receiver.is_disabled:
         return Receipt("failed", detail="it is disabled, because it responded with 410 Gone")
