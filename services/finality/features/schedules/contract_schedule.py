@@ -308,6 +308,8 @@ class ContractSchedule:
             self._remove_unjudged(unjudged)
         elif is_overdue and slot <= timetable.resumed_at and slot not in self._record.missed_by(run):
             placed = Placed(run)  # Its slot may have had another run, and would make a healthy one late.
+        elif slot and not timetable.schedule.is_rolling and self._is_withdrawn(timetable, slot, run):
+            placed = Placed(run)
         if placed.slot and not timetable.schedule.is_rolling and (closes := timetable.closes_at(slot)) <= run.reported:
             # The last validator may have reported the slot as missed, and stopped before it stored its checkpoint.
             placed = placed._replace(is_reported_late=slot <= timetable.upto or closes <= self._started)
@@ -318,6 +320,12 @@ class ContractSchedule:
             self._shared.unsent.append(evidence)
             if "slot" in evidence and placed.is_reported_late and not is_overdue:
                 timetable.pin(run, slot)
+
+    def _is_withdrawn(self, timetable: Timetable, slot: int, run: StartedRun) -> bool:
+        """Whether a run's slot is not expected of its series, and has no placeholder that the run could repair."""
+        series = self._shared.series
+        is_withdrawn = series is not None and series.is_withdrawn_for(timetable, slot, run)
+        return is_withdrawn and slot not in self._record.missed_by(run)
 
     def _decide(self, period: Period, complete_until: int, ticks: Completeness, blind_until: int) -> int:
         timetable = period.timetable

@@ -32,7 +32,7 @@ _Runs = Callable[[], Iterable[StartedRun]]
 class SeriesSlots:
     """Drops the empty slots of paused or retired series, and adds series labels to the events of the other empty slots.
 
-    Filled slots never reach it, so it adds no cost per run. Times are ns UTC.
+    Times are ns UTC.
     """
 
     def __init__(self, jobs: IndexReader, registry: Registry) -> None:
@@ -54,6 +54,18 @@ class SeriesSlots:
             for slot, owner in empty
             if (self._owes(timetable, slot, owner) if owner else self._any_owes(timetable, slot, owners))
         ]
+
+    def is_withdrawn_for(self, timetable: Timetable, slot: int, run: StartedRun) -> bool:
+        """Whether a pause or a retirement had withdrawn a slot when a run started, so that the run does not fill it.
+
+        A job that keeps running during a pause still fills its nearest slot.
+        """
+        if not BREAKS.changes(self._registry.notes):
+            return False
+        period = self._break_over(timetable, slot, *run.owner.key)
+        if period is None or run.at < period.since * 10**6:
+            return False
+        return slot != timetable.own_slot(run) or not period.outlasts(run.at // 10**6)
 
     def labelled(self, contract: Contract, event: dict[str, Any], others: SelectorIndex) -> dict[str, Any]:
         """Add to a missed run's event the labels that its series' last two runs agree on, and those that alert routes
