@@ -5,7 +5,7 @@ An open alert whose jobs have recovered is listed as such. It stays open against
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 import msgspec
@@ -19,7 +19,7 @@ from finality.features.alerts.ended_alerts import ended_alerts
 from finality.features.alerts.explain_notifications import MISSES_OF_JOB
 from finality.features.alerts.notification import iso, news_of
 from finality.features.alerts.outbox import grouping
-from finality.features.alerts.outbox.miss_records import CLOSINGS, MISSES, Miss
+from finality.features.alerts.outbox.miss_records import CLOSINGS, MISSES
 from finality.features.alerts.outbox.miss_table import MissTable
 from finality.features.alerts.redacted import redacted_alert
 from finality.features.alerts.run_description import in_past_tense
@@ -187,16 +187,6 @@ def silence_row(ident: str, row: Silence, now: int) -> dict[str, Any]:
     }
 
 
-def _has_dismissed_series(own: Collection[Miss]) -> bool:
-    """Whether a job's latest miss was closed without a recovery, and no later miss of its series has recovered."""
-    recovered = [miss for miss in own if miss.series and miss.why in ("recovered", "repaired")]
-    return any(
-        not any(later.series == miss.series and later.missed > miss.missed for later in recovered)
-        for miss in grouping.deciding_misses(own)
-        if miss.why == "closed"
-    )
-
-
 class Recovery(NamedTuple):
     """When the last job of an alert recovered, and when the alert closes unless a job fails again, in ms UTC.
 
@@ -235,7 +225,7 @@ class Recoveries:
         if not own or any(not miss.why or (miss.why == "recovered" and not miss.series) for miss in own):
             return None
         last = max(own, key=lambda miss: miss.ended)
-        if last.why not in ("recovered", "repaired") or _has_dismissed_series(own):
+        if last.why not in ("recovered", "repaired") or grouping.has_dismissed_series(own):
             return None
         is_held = grouping.is_held(alert, own, self._failing.get(notes, now_ns))
         return Recovery(last.ended, 0 if is_held else max(last.ended, grouping.ends_at(alert, own, quiet_ms)))

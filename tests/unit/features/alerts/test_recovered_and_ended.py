@@ -157,18 +157,19 @@ def test_an_alert_that_an_operator_had_closed_is_not_held_when_it_returns(watche
     assert [body["data"]["why"] for body in site.bodies] == ["recovered"]
 
 
-def test_an_alert_with_a_closed_miss_is_not_listed_as_recovered(watched):
+def test_an_alert_with_a_closed_miss_ends_as_soon_as_its_other_misses_recover(watched):
     site = watched(load={}, report={"after": [{"series": "load"}]})
     site.run("load", "FAILED")
     site.run("report")
     site.sent()
     outbox = site.case.alerting.outbox
     for miss in outbox.misses.failing():
-        miss.has_dependants = True  # The alert then stays open for a while after its last miss has ended.
+        miss.has_dependants = True  # A recovered alert would stay open for a while after its last miss has ended.
     for series, why in (("load", "closed"), ("report", "recovered")):
         outbox.end([miss for miss in outbox.misses.failing() if miss.series == series], why, site.case.now)
         site.case.run(1_000)
-    assert recoveries(site.case) == [None]
+    assert recoveries(site.case) == []
+    assert [alert.why for alert in outbox.alerts.values()] == ["closed"]
 
 
 def test_only_the_newest_ended_alerts_are_listed(watched, monkeypatch):

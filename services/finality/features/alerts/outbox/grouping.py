@@ -22,6 +22,7 @@ __all__ = [
     "deciding_misses",
     "ending_of",
     "ends_at",
+    "has_dismissed_series",
     "has_open_alert",
     "is_held",
     "leaves_at",
@@ -125,14 +126,24 @@ def ends_at(alert: StoredAlert, own: Collection[Miss], quiet: int, started: int 
 
     `started` is when the validator started. The outcomes of dependent runs may have been waiting for that.
     """
-    if own and max(own, key=lambda miss: miss.ended).dismissal:
-        return 0
+    if has_dismissed_series(own) or (own and max(own, key=lambda miss: miss.ended).dismissal):
+        return 0  # It cannot be shown as recovered, so it would call healthy series failing while it waits.
     is_unproven = any(not miss.series and miss.why == "recovered" for miss in own)
     waits = (max(miss.ended + _DEPENDANTS_MS, started + _CATCH_UP_MS) for miss in own if miss.has_dependants)
     settled = max(waits, default=0)
     awaiting = (miss for miss in own if any(link.startswith(absent_link("")) for link in miss.links))
     settled = max([settled, *(miss.joined + _DEPENDANTS_MS for miss in awaiting)])  # Their root may still miss.
     return max(settled, alert.broke + quiet if is_unproven or _is_flapping(alert, own) else 0)
+
+
+def has_dismissed_series(own: Collection[Miss]) -> bool:
+    """Whether a job's latest miss was closed without a recovery, and no later miss of its series has recovered."""
+    recovered = [miss for miss in own if miss.series and miss.why in ("recovered", "repaired")]
+    return any(
+        not any(later.series == miss.series and later.missed > miss.missed for later in recovered)
+        for miss in deciding_misses(own)
+        if miss.why == "closed"
+    )
 
 
 def _is_flapping(alert: StoredAlert, own: Collection[Miss]) -> bool:
