@@ -41,6 +41,7 @@ from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
 from finality.features.self_monitoring.monitor_liveness import PRESENCES
 from finality.features.series.retirement_and_excuse_expiry import end_retirements, expire_excuses
 from finality.features.series.settings_lookup import Registry
+from finality.features.summaries.input_wait import InputWait
 from finality.features.summaries.sender import SiteState, SummarySender
 from finality.host.shared_resources import Shared
 from finality.index.contract_version_cache import SplitLabels
@@ -157,6 +158,7 @@ class ActiveTasks:
             options, notes.notes, clock, lambda: trail.changes(notes.notes, clock.wall_ns()), alerting.senders
         )
         self._approvals = Approvals(options, jobs, alerting, notes.notes, clock, self._problems.problem)
+        self._input_wait = InputWait(site, clock)
         self._summaries = SummarySender(options, notes.notes, clock, self._current_state, pool, alerting.senders)
         self._count_tenants()
         self._table = TaskTable("validator", self._tasks(drift, every_s), clock)
@@ -290,9 +292,11 @@ class ActiveTasks:
         tenants |= {contract.tenant for contract in self._contracts or ()}
         self._alerting.only_tenant = tenants.pop() if len(tenants) == 1 else ""
 
-    def _current_state(self) -> SiteState | None:
+    def _current_state(self, until_ms: int) -> SiteState | None:
         is_current = self.schedules.is_current and 0 <= self._index.behind() <= CAUGHT_UP
         if not is_current or self._contracts is None or self._history is None:
+            return None
+        if not self._input_wait.has_passed(until_ms):
             return None
         return SiteState(self._index.jobs, self._contracts, self._history, self._alerting.only_tenant)
 

@@ -46,7 +46,8 @@ class SiteState(NamedTuple):
 class SummarySender:
     """Sends the summaries of the active site. One thread calls it, and that thread never waits for `pool`.
 
-    `state` returns None while the validator is catching up, because a summary would then lack runs.
+    `state` takes the end of a period in ms UTC. It returns None until the site has caught up with that time, because a
+    summary would lack runs.
     """
 
     def __init__(
@@ -54,7 +55,7 @@ class SummarySender:
         options: AlertOptions,
         notes: Notes,
         clock: Clock,
-        state: Callable[[], SiteState | None],
+        state: Callable[[int], SiteState | None],
         pool: Executor,
         senders: Senders,
     ) -> None:
@@ -86,8 +87,8 @@ class SummarySender:
                     self._enqueue(outgoing)
         queued = {key for queue in self._queues.values() for key in queue.waiting}
         lacking = [one for one in due if one.ident not in queued and not self._failed.is_waiting(one.ident)]
-        if lacking and (state := self._state()) is not None:
-            period = min((due[one] for one in lacking), key=lambda period: period.until)
+        period = min((due[one] for one in lacking), key=lambda period: period.until, default=None)
+        if period is not None and (state := self._state(period.until)) is not None:
             batch = [one for one in lacking if due[one] == period]
             self._computing = self._pool.submit(self._compute, state, period, batch)
 
