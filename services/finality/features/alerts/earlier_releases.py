@@ -12,7 +12,7 @@ from datetime import datetime
 
 from finality.clock import NS_PER_S
 from finality.core.contracts.quantity import parse_duration
-from finality.features.schedules.missed_slot_facts import Awaited, MissedSlot
+from finality.index.missed_slot_facts import Awaited, MissedSlot
 from finality.index.runs import StoredRun
 
 __all__ = ["is_missed_slot", "missed_slot_of", "parts_of_text"]

@@ -15,7 +15,7 @@ from finality.core.event import MAX_MESSAGE
 from finality.features.alerts import earlier_releases
 from finality.features.alerts.time_format import Wording, to_second
 from finality.features.alerts.unmet_requirement_text import NO_ENDING, not_ended_by, unmet_wordings
-from finality.features.schedules.missed_slot_facts import MissedSlot, missed_slot_in
+from finality.index.missed_slot_facts import MissedSlot, missed_slot_in
 from finality.index.runs import StoredRun
 
 __all__ = [

@@ -25,7 +25,6 @@ from finality.features.schedules.known_runs import (
     with_stored_start,
 )
 from finality.features.schedules.missed_run_events import is_selected, missed_run, out_of_step, under_version
-from finality.features.schedules.missed_slot_facts import HAD_OTHER_RUN, OTHER_RUN_REMARK
 from finality.features.schedules.outage_slots import (
     NotJudged,
     SlotRecord,
@@ -40,6 +39,7 @@ from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
 from finality.features.schedules.timetable import Owner, Placed, StartedRun, Timetable, evidence_for
 from finality.features.schedules.unjudged_slots import record_unjudged
 from finality.features.schedules.unscheduled_triggers import ScheduledSeries
+from finality.index.missed_slot_facts import HAD_OTHER_RUN, OTHER_RUN_REMARK
 from finality.index.read_index import IndexReader
 from finality.index.slot_keys import NEEDS_SCHEDULER
 from finality.runtime.failed_items import report_item

@@ -9,8 +9,8 @@ from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.contracts.selector_index import SelectorIndex
 from finality.features.schedules.example_job import example_job, example_series
 from finality.features.schedules.expected_runs import moment
-from finality.features.schedules.missed_slot_facts import NO_START_ADVICE, Awaited, MissedSlot
 from finality.features.schedules.timetable import Owner, Timetable
+from finality.index.missed_slot_facts import NO_START_ADVICE, Awaited, MissedSlot
 from finality.index.series_members import EXPECTED
 from finality.index.slot_keys import SILENT_SINCE, slot_key
 

@@ -11,7 +11,7 @@ from finality.features.alerts.notification import AlertNotification
 from finality.features.alerts.run_description import missed_slot_of, what_happened, what_missed
 from finality.features.alerts.time_format import to_second, written
 from finality.features.alerts.title import title_of
-from finality.features.schedules.missed_slot_facts import MissedSlot
+from finality.index.missed_slot_facts import MissedSlot
 from finality.index.runs import StoredRun
 from support.api.alert_case import problem
 

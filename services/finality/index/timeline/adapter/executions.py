@@ -10,6 +10,7 @@ from finality.core.contracts.quantity import parse_duration
 from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.event import ENDED, ORDER_LABEL, TRIGGER
 from finality.core.jobs.entry_flags import GAP_IN_REPORTS
+from finality.index.missed_slot_facts import MissedSlot, missed_slot_in
 from finality.index.rows import Row
 from finality.index.runs import LATEST, StoredRun
 from finality.index.series_members import DAY, is_placeholder_key
@@ -135,6 +136,8 @@ def attempt_of(run: StoredRun, contract_of: ContractOf = lambda version: None) -
     if run.miss:
         result: Result = "not_judged" if lacks_lost_report(run, False) else "missed"
         at = missed_limit(run) or _pending_deadline(run, contract_of) or (failure and failure.missed_ns)
+        if not at and run.ended and not run.end:  # The log time of its outcome can lag behind its reported start.
+            at = max(run.ended, run.start_ns or run.created_ns)
         at = at or run.ended or run.late_since or run.time_ns
     elif not run.outcome and earlier is not None and earlier.was_miss:
         result = "missed"  # An overdue run has ended, and waits for its outcome.
@@ -178,17 +181,29 @@ def _empty_slot(first: StoredRun, contract_of: ContractOf) -> EmptySlot:
     is_of_member = "~" in first.job.rpartition("@")[2]
     closes = (first.ended or 0) if not first.reruns else 0  # A make-up run replaces the end.
     contract = contract_of(first.contract[1])
+    # After an edit, the placeholder has a newer contract version than the schedule that expected its slot.
+    facts = missed_slot_in(first.metrics) or _interval_of(contract, slot)
+    if facts.interval_ns:
+        since = slot - facts.interval_ns + _SECOND  # An interval starts at a whole second.
+        if (added := first.metrics.get(SILENT_SINCE, "")).isdigit():
+            since = int(added) * _SECOND
+        needs_success = facts.awaited == "succeeded"
+        return EmptySlot("successEvery" if needs_success else "every", since, facts.closed_ns, is_of_member)
     if contract is None or (expect := contract.expect) is None:
         return EmptySlot("calendar", slot, closes or slot, is_of_member)
     grace = parse_duration(expect.grace)
-    if interval := expect.success_every or (not expect.start_at and expect.every):
-        since = slot - parse_duration(interval) + _SECOND  # An interval starts at a whole second.
-        if (added := first.metrics.get(SILENT_SINCE, "")).isdigit():
-            since = int(added) * _SECOND
-        return EmptySlot("successEvery" if expect.success_every else "every", since, slot + grace, is_of_member)
     if not closes and expect.reports == "end":
         closes = max(slot + max(grace, contract.deadline or 0), finish_time(first.metrics.get(FINISH_METRIC)) or 0)
     return EmptySlot("calendar", slot - grace, closes or slot + grace, is_of_member)
+
+
+def _interval_of(contract: Contract | None, slot: int) -> MissedSlot:
+    """Return the facts of a contract's rolling interval, for a placeholder that does not carry them."""
+    expect = contract.expect if contract else None
+    if expect is None or not (interval := expect.success_every or (not expect.start_at and expect.every)):
+        return MissedSlot()
+    closed = slot + parse_duration(expect.grace)
+    return MissedSlot("succeeded" if expect.success_every else "started", closed, parse_duration(interval))
 
 
 def _lost_slot(run: StoredRun, contract_of: ContractOf) -> EmptySlot | None:

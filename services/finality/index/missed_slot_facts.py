@@ -1,4 +1,4 @@
-"""What a missed slot has waited for. Its placeholder job carries these facts as metrics, for the notifications."""
+"""What a missed slot has waited for. Its placeholder job carries these facts as metrics, for verdicts and messages."""
 
 from __future__ import annotations
 
