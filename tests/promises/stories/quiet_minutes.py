@@ -45,7 +45,7 @@ class QuietMinutes:
         routine = {}
         for job in player.jobs:
             recent = [run for run in self._related_runs(job) if self._last_change_of(run) > since]
-            if self._last_site_change() <= since and all(map(_is_routine, recent)):
+            if self._last_site_change() <= since and all(_is_routine(run, player.now) for run in recent):
                 routine[job.series.tenant, job.series.name] = recent
         if routine:
             views = read_views(self._get, player.company.begin - HISTORY_S, player.now)
@@ -87,6 +87,11 @@ class QuietMinutes:
         return max((at for at in times if at <= player.now), default=player.now)
 
 
-def _is_routine(run):
-    """Whether the run is a punctual success at the first attempt, which only adds one to the met runs."""
-    return len(run.attempts) == 1 and truth_of(run).verdict == "healthy"
+def _is_routine(run, now):
+    """Whether the run is a punctual success at the first attempt, which only adds one to the met runs.
+
+    A healthy run whose report was lost can expire instead, so its series must first be quiet for a minute.
+    """
+    reports = (report for attempt in run.attempts for report in attempt.reports)
+    lacks_report = any(report.at + report.delay < now < report.arrived for report in reports)
+    return len(run.attempts) == 1 and not lacks_report and truth_of(run).verdict == "healthy"
