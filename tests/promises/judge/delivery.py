@@ -131,6 +131,7 @@ def alerts_do_not_end_early(judge):
         )
         failing = [miss for miss in failing if not exempt("one-off-series", not miss.run.series.is_recurring)]
         failing = [miss for miss in failing if not _has_only_slot_recovered(judge, miss, alert)]
+        failing = [miss for miss in failing if not _has_recovered_from_first_deadline(judge, miss, alert)]
         if alert.why == "aged":
             failing = [miss for miss in failing if alert.ended - miss.at < _AGING_S and _is_recurring(judge, miss)]
         elif alert.why == "closed":
@@ -151,6 +152,16 @@ def _has_only_slot_recovered(judge, miss, alert):
         return False
     slot = replace(miss, run=replace(miss.run, attempts=[]), at=miss.run.due, failed_again=-inf)
     return exempt("late-run-of-slot", not judge.is_failing(slot, alert.ended))
+
+
+def _has_recovered_from_first_deadline(judge, miss, alert):
+    """Whether only an ending that has not arrived yet moves a hung retry's deadline past the recovery."""
+    first, *further = miss.run.attempts or (None,)
+    if further != [miss.attempt] or miss.attempt.ending != "hung" or first.intent is None:
+        return False
+    if miss.run.terms.deadline == inf or first.arrival("end") <= alert.ended:
+        return False
+    return exempt("late-ending-before-retry", not judge.is_failing(replace(miss, at=first.intent.limit), alert.ended))
 
 
 def _has_own_alert(judge, miss, closed):
