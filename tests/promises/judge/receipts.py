@@ -44,11 +44,19 @@ def _is_correct(judge, miss, receipt):
         case "history":
             return run.trigger == "import"
         case "failed":
-            return is_changed or len(run.series.owners_between(run.due, inf)) > 1
+            is_rerouted = "routed to other receivers" in receipt["text"] and _has_route_changed(judge, miss, name)
+            return is_changed or is_rerouted or len(run.series.owners_between(run.due, inf)) > 1
         case "no_receiver":
             present = [one for one in company.receivers if one.since < run.due and one.until == inf]
             return not any(judge.alerts.wants(receiver, miss) for receiver in present)
     return exempt("old-receipt", judge.seen.until - miss.at > _KEPT_S or bool(run.dismissals))
+
+
+def _has_route_changed(judge, miss, name):
+    """Whether a receiver that the contract's route names was added before the miss was due at the receiver `name`."""
+    routed = {one for route in miss.run.terms.alerts.get("routes", ()) for one in route["receivers"]}
+    added = [one.since for one in judge.company.receivers if one.name in routed]
+    return name not in routed and any(miss.run.due < at < judge.deadline_for(miss, 2 * MINUTE, name) for at in added)
 
 
 CHECKS = (receipts_are_correct,)

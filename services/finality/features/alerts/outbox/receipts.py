@@ -109,7 +109,9 @@ def _decide(alert: StoredAlert, miss: Miss, receiver: Receiver, silence: str, is
         if told.how == "refused" and told.at >= receiver.renewed and before.state != "silenced":
             return Receipt("failed", told.at, f"it rejected the notification: {alert.faults.get(receiver.name, '')}")
     if not receiver.wants(miss):
-        return Receipt("failed", detail="its settings changed before the notification was sent")
+        is_rerouted = receiver.options and not receiver.is_chosen and miss.route and receiver.name not in miss.route
+        change = "the miss was routed to other receivers" if is_rerouted else "its settings changed"
+        return Receipt("failed", detail=f"{change} before the notification was sent")
     if receiver.options is None:
         return Receipt("failed", detail=f"the site does not allow tenant {miss.tenant} to use this destination")
     has_notice = alert.cause == "NOT_JUDGED" and told is not None and told.open and told.how == "taken"
