@@ -20,6 +20,7 @@ __all__ = ["CLOSINGS", "MAX_LINKS", "MAX_MISSES", "MISSES", "RETENTION_MS", "Clo
 
 RETENTION_MS = 7 * 86_400_000
 _OPEN_RETENTION_MS = 90 * 86_400_000  # A silent run is closed after 30 days, unless `memory` is longer.
+_STANDING_RETENTION_MS = 400 * 86_400_000  # By default, the job index keeps a run for this long.
 MAX_LINKS = 8
 MAX_MISSES = 10_000  # Beyond this many records in a tenant, a miss replaces an earlier one of its series.
 
@@ -105,6 +106,7 @@ class Miss(msgspec.Struct, omit_defaults=True):
     is_key_reused: bool = False  # A later run has its key. It is kept because it decides how its alert ends.
     decides_ending: bool = False  # It ended without a recovery, so it is kept for as long as its alert is open.
     released: int = 0  # When that alert was found to have ended. The usual retention starts then.
+    is_superseded: bool = False  # It is no longer needed to explain the status of its series.
     attempts: int = 0  # How many attempts the job had when it was repaired.
     receipts: dict[str, Receipt] = {}
     unmatched: str = ""  # Why no receiver wanted it.
@@ -127,13 +129,21 @@ class Miss(msgspec.Struct, omit_defaults=True):
         return any(receipt.state == "pending" for receipt in self.receipts.values())
 
     @property
+    def may_stand(self) -> bool:
+        """Whether its series may be failing without an alert, which only this record can explain."""
+        is_unrecovered = bool(self.series) and self.cause in ENDINGS and self.why in ("aged", "closed")
+        return is_unrecovered and not self.is_superseded
+
+    @property
     def kept_until(self) -> int:
         """When the record expires, or 0 while the miss is failing or decides how its open alert will end.
 
-        It is kept longer if its run still awaits an outcome, or if a receiver still awaits a message.
+        It is kept longer if it may stand, if its run still awaits an outcome, or if a receiver still awaits a message.
         """
         if not self.ended or self.decides_ending:
             return 0
+        if self.may_stand:
+            return max(self.ended, self.released) + _STANDING_RETENTION_MS
         is_awaited = self.is_open or self.is_provisional or self.is_unsent
         return max(self.ended, self.released) + (_OPEN_RETENTION_MS if is_awaited else RETENTION_MS)
 
@@ -228,8 +238,8 @@ MISSES = Collection(
     key="HASH",
     about="A miss, and its state for each receiver",
     expiry=Expiry(
-        "While it is failing or decides how its alert ends, then for 7 days, or 90 days if its run is open "
-        "or a message waits",
+        "While it is failing or decides how its alert ends, then for 7 days, 90 days if its run is open "
+        "or a message waits, or 400 days if its series does not recover",
         lambda miss, _: miss.kept_until * 10**6,
     ),
 )

@@ -67,6 +67,11 @@ class MissTable:
             if not self._groups[group]:
                 del self._groups[group]
 
+    def supersede(self, miss: Miss) -> None:
+        """Let a record expire after the usual time, because it no longer explains the status of its series."""
+        miss.is_superseded = True
+        self.changed[miss.key] = miss
+
     @contextmanager
     def editing(self, miss: Miss) -> Iterator[None]:
         """Reindex the miss after the block, which may change any of its fields."""

@@ -178,6 +178,7 @@ class Outbox:
             if other.missed < appeared:
                 with self.misses.editing(other):
                     other.links = tuple(link for link in other.links if link != miss.run.job)
+        self.misses.supersede(miss)
         if grouping.has_open_alert(self.alerts, miss):
             with self.misses.editing(miss):
                 miss.is_key_reused = True

@@ -12,10 +12,11 @@ from finality.features.alerts.outbox.miss_records import Miss
 from finality.features.alerts.outbox.miss_table import MissTable
 from finality.features.alerts.problem import ENDINGS
 
-__all__ = ["MAX_FAILING_SERIES", "MAX_OPEN_ALERTS", "OpenAlerts", "limit_series", "redundant_record"]
+__all__ = ["MAX_FAILING_SERIES", "MAX_OPEN_ALERTS", "OpenAlerts", "limit_series", "limit_standing", "redundant_record"]
 
 MAX_OPEN_ALERTS = 1_000
 MAX_FAILING_SERIES = 20_000
+_MAX_STANDING = 1_000
 
 
 class OpenAlerts:
@@ -49,6 +50,18 @@ def limit_series(miss: Miss, misses: MissTable) -> None:
         miss.by_series = False
         miss.is_recurring = False
         miss.route = tuple(sorted(miss.receipts)) or miss.route
+
+
+def limit_standing(misses: MissTable, ended_before: int) -> list[Miss]:
+    """Return each tenant's latest old records that may stand, up to a limit, and let the others expire."""
+    kept = defaultdict[str, list[Miss]](list)
+    old = [miss for miss in misses.all.values() if miss.may_stand and miss.ended < ended_before]
+    for miss in sorted(old, key=lambda miss: -miss.missed):
+        if len(kept[miss.tenant]) < _MAX_STANDING:
+            kept[miss.tenant].append(miss)
+        else:
+            misses.supersede(miss)
+    return [miss for own in kept.values() for miss in own]
 
 
 def redundant_record(miss: Miss, misses: MissTable, alerts: Mapping[str, StoredAlert], limit: int) -> Miss | None:

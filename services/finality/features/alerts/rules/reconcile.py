@@ -10,8 +10,9 @@ from collections.abc import Callable
 
 from finality.core.event import ENDED
 from finality.features.alerts.checkpoints import position_of
-from finality.features.alerts.outbox.miss_records import Miss
+from finality.features.alerts.outbox.miss_records import RETENTION_MS, Miss
 from finality.features.alerts.outbox.state_machine import Outbox
+from finality.features.alerts.outbox.tenant_limits import limit_standing
 from finality.features.alerts.service import Alerting
 from finality.features.alerts.version_4_attempts.corrections import awaits_check
 from finality.index.missed_slots import void_slots
@@ -89,7 +90,10 @@ class Reconciler:
             self._alerting.outbox.end([miss for miss in failing if miss.member in aged], "aged", self._alerting.now())
 
     def sweep(self) -> None:
-        """Compare some of the failing records. All are compared after a start, after a backlog, and once an hour."""
+        """Compare some of the failing records, and of the old ones that are kept only because they may stand.
+
+        All are compared after a start, after a backlog, and once an hour.
+        """
         outbox = self._alerting.outbox
         now = self._alerting.now()
         if self._jobs.catching_up:
@@ -98,11 +102,15 @@ class Reconciler:
         if outbox is not self._swept or now >= self._sweep_at:
             self._swept = outbox
             self._sweep_at = now + _SWEEP_MS
-            self._unchecked = outbox.misses.failing()
+            self._unchecked = [*limit_standing(outbox.misses, now - RETENTION_MS), *outbox.misses.failing()]
         for miss in self._unchecked[-_AT_ONCE:]:
-            if outbox.misses.all.get(miss.key) is miss and not miss.why:
-                with self._failed.guard(miss.run.job):
+            if outbox.misses.all.get(miss.key) is not miss:
+                continue
+            with self._failed.guard(miss.run.job):
+                if not miss.why:
                     self.compare(miss)
+                elif miss.may_stand and ((found := self._run_of(miss)) is None or not found.stands):
+                    outbox.misses.supersede(miss)
         del self._unchecked[-_AT_ONCE:]
 
     def compare(self, miss: Miss, is_checked: bool = False) -> None:
