@@ -37,6 +37,7 @@ __all__ = ["Result", "apprise_post", "require_usable"]
 
 _MAX_RESPONSE = 1_000_000
 _OWN_HEADERS = ("accept-encoding", "connection", "content-length")
+_TITLE_MARKUP = 20  # characters that Apprise may add when it puts the title into the body
 _OTHER_TRANSPORTS = {"apprise.utils.socket", "asyncio", "http.client", "smtplib", "socket", "ssl", "subprocess"}
 _SHORTEST_SECRET = 6
 
@@ -128,8 +129,10 @@ def apprise_post(url: str, message: bytes, route: Route, timeout_s: float) -> Re
     exchanges = _Exchanges(route, timeout_s)
     token = _current.set(exchanges)
     try:
-        with apprise.Apprise(_service(url)).notify(
-            content["body"], content["title"], content["type"], body_format="text", log_level=logging.WARNING
+        service = _service(url)
+        body = _fitting_words(service, content["title"], content["body"])
+        with apprise.Apprise(service).notify(
+            body, content["title"], content["type"], body_format="text", log_level=logging.WARNING
         ) as result:
             if result:
                 return Result(200, "accepted")
@@ -158,6 +161,15 @@ def _service(url: str) -> apprise.NotifyBase:
     if service.overflow_mode == apprise.OverflowMode.UPSTREAM and "overflow=" not in url.lower():
         service.overflow_mode = apprise.OverflowMode.TRUNCATE  # The service could refuse a longer message.
     return service
+
+
+def _fitting_words(service: apprise.NotifyBase, title: str, body: str) -> str:
+    """Shorten a body that Apprise would cut to whole words, because a part of a link can lead to another place."""
+    if service.overflow_mode != apprise.OverflowMode.TRUNCATE:
+        return body
+    is_title_counted = service.title_maxlen <= 0 or service.overflow_amalgamate_title
+    room = service.body_maxlen - (len(title) + _TITLE_MARKUP if is_title_counted else 0)
+    return body if len(body) <= room else "".join(body[: max(room - 3, 0)].rsplit(maxsplit=1)[:1]) + " ..."
 
 
 def _uses_only_http(service: type) -> bool:

@@ -187,3 +187,20 @@ def test_a_message_is_cut_to_the_limit_of_the_service_unless_the_url_says_otherw
     (text,) = sent
     assert "missed the contract" in text
     assert (len(text) <= 160) == is_cut
+
+
+def test_a_cut_message_has_its_whole_link_or_none(monkeypatch):
+    sent = []
+
+    def record(request, *_):
+        sent.append(parse_qs(request.body.decode())["Body"][0])
+        return Response(201, {}, b"{}")
+
+    monkeypatch.setattr(apprise_post, "send", record)
+    link = "https://finality.example.com/alerts/1"
+    for number, size in enumerate((20, 115)):
+        sms = f"twilio://AC{'a' * 32}:{'b' * 32}@15555550100/1555555011{number}"
+        message = {"title": "failed", "body": f"{'x' * size}\nOpen: {link}", "type": "failure"}
+        assert apprise_post.apprise_post(sms, json.dumps(message).encode(), Route(), 5).status == 200
+    assert sent[0].endswith(link)
+    assert sent[1].endswith("x\nOpen: ...")
