@@ -147,8 +147,7 @@ class JobRules:
         if (attempts := job.attempt_records) is None:
             return False
         moved = follow_attempts(self.state, job, attempts, is_judged)
-        if job.key not in self.state.jobs:
-            watch_attempt(self.state, job, attempts)
+        watch_attempt(self.state, job, attempts)
         return moved
 
     def _take(self, job: Job, contract: Contract, event: Event, at: int, order: OrderKey | None = None) -> str:
@@ -444,16 +443,19 @@ class JobRules:
                     self.conclude(job, contract, 0)
 
     def _fire_watch(self, due: int, key: str) -> None:
-        """Amend the outcome of a finished job whose further attempt is open beyond a limit, or was not retried."""
+        """Amend the outcome of a finished job whose further attempt is open beyond a limit, or was not retried.
+
+        The timer of an open job is postponed until the earlier attempt has its outcome.
+        """
         state = self.state
         limit, timer = state.watches.get(key, (0, 0))
         if timer != due:
             return
         pending = state.finishing(key)
-        job = pending or state.revive(key)
+        job = state.jobs.get(key) or pending or state.revive(key)
         assert job is not None
         assert job.attempt_records is not None
-        if missing_reports.is_behind(state, job):
+        if key in state.jobs or missing_reports.is_behind(state, job):
             state.set_watch(key, (limit, state.timers.until(key, ATTEMPT, state.log_time + missing_reports.RECHECK)))
             return
         before = self.outcome(job, job.contract, "outcome")

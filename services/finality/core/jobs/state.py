@@ -83,9 +83,7 @@ class State:
         self.timers = Timers(parameters.log_time == "ticks")
         self.children: dict[str, set[str]] = {}  # root -> open jobs that end with it
         self.cascades: dict[str, int] = {}  # root -> timer of a cascade that did not fit into one step
-        self.watches: dict[
-            str, tuple[int, int]
-        ] = {}  # finished job -> the next limit of its open attempt, and its timer
+        self.watches: dict[str, tuple[int, int]] = {}  # job -> the next limit of its open attempt, and its timer
         self.behind: tuple[str, ...] = ()  # the lagging sources that the last tick reported
         self.gap = (0, 0)  # the last period in which reports could not arrive
         self.settle = int(parameters.settle)
@@ -223,7 +221,7 @@ class State:
         self.breakers[key] = (failures, until)
 
     def set_watch(self, key: str, watch: tuple[int, int] | None) -> None:
-        """Set or remove the limit and the timer of a finished job's open attempt."""
+        """Set or remove the limit and the timer of a job's open further attempt."""
         self.touch_item("w/" + key)
         if watch is None:
             del self.watches[key]

@@ -119,6 +119,8 @@ class _Rebuild:
     def _job_of(self, entry: dict[str, Any]) -> Job:
         state = self._state
         key = entry["job"]
+        if key in state.watches:  # The entry replaces the job's attempts. Its outcome starts the timer again.
+            state.set_watch(key, None)
         job = state.jobs.get(key)
         if job is None:
             if key in state.tombstones:  # The job was evicted, and its key was used again.

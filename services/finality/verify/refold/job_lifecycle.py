@@ -122,10 +122,10 @@ class JobLifecycle:
         self._amend(job, before, is_news and job.description.size > size)
 
     def attempt_due(self, job: Job) -> None:
-        """Handle the attempt timer of a finished job."""
+        """Handle the attempt timer of a job. It takes effect only once the job is finished."""
         world = self.world
         due = world.watches[job.key][0]
-        if world.silence.holds(job, "attempt"):
+        if job.key in world.open_jobs or world.silence.holds(job, "attempt"):
             world.watches[job.key] = (due, world.alarm(job.key, "attempt", world.log_time + POSTPONEMENT))
             return
         assert job.run is not None

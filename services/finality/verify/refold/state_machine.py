@@ -337,13 +337,19 @@ class Folding:
                     self.life.cascade(key)
             elif what == "attempt":
                 if key in self.watches and self.watches[key][1] == due:
-                    self._fresh.append(self.finished[key])
-                    self.life.attempt_due(self.finished[key])
+                    self._attempt_due(key)
             elif key in self.open_jobs and self.open_jobs[key].timers[what] == due:
                 self.life.due(self.open_jobs[key], what)
         if self.fold_version >= 3:
             for job in self.ageing.advanced():
                 self.life.close(job, STALE)
+
+    def _attempt_due(self, key: str) -> None:
+        if key in self.open_jobs:
+            self.life.attempt_due(self.open_jobs[key])
+        else:
+            self._fresh.append(self.finished[key])
+            self.life.attempt_due(self.finished[key])
 
     def _arm(self, key: str, what: str, value: int) -> int:
         heapq.heappush(self._heap, (self.log_time - value, key, TIMERS.index(what)))

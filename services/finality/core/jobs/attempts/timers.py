@@ -42,7 +42,7 @@ def follow_attempts(state: State, job: Job, attempts: Attempts, is_judged: bool 
 
 
 def watch_attempt(state: State, job: Job, attempts: Attempts) -> None:
-    """Start, move or stop the timer of a finished job's further attempt."""
+    """Start, move or stop the timer of a further attempt that does not decide its job's result yet."""
     limit = attempts.watched
     due = 0 if limit is None else max(limit.due, 1)
     if due == state.watches.get(job.key, (0, 0))[0]:

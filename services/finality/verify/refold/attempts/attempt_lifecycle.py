@@ -38,8 +38,7 @@ def review(world: World, job: Job) -> bool:
         _restart_deadline(world, job)
     elif has_restarted:
         job.timers["deadline"] = 0
-    if not is_open:
-        _watch(world, job, run)
+    _watch(world, job, run)
     return shown != _shown_claims(job)
 
 
