@@ -138,8 +138,11 @@ def _deadline_ns(run: StoredRun) -> int:
         if run.reported_end_ns is not None:
             return run.reported_end_ns - parse_duration(run.actual["deadline"]) + limit
         begun = run.slot_ns or min(filter(None, (run.created_ns, run.start_ns)), default=0)
-        if begun and run.kind == "delta":  # A delta may lack the slot, but its age counts from there.
-            begun = run.time_ns - parse_duration(run.actual["deadline"])
+        if begun and run.kind == "delta" and not run.slot:
+            # A delta may omit the slot, but its age counts from there. Without one, it counts from a later clock tick.
+            origin = run.time_ns - parse_duration(run.actual["deadline"])
+            is_slot = origin % 10**9 == 0
+            begun = origin if is_slot else begun
         return begun + limit if begun and (run.attempts or 1) == 1 else 0
     return 0
 
