@@ -33,6 +33,8 @@ class StoredSite(Teams):
     the next. The `lost_response_receivers` accept requests but do not respond.
     """
 
+    request = getattr(Teams, "request", None) or Teams.ask  # Release 1.1 brings its own base class, with the old name.
+
     def __init__(self, folder, settings):
         self._file = folder / "site.pickle"
         self.memo = {}
