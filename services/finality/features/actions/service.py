@@ -6,11 +6,12 @@ Each site may run one or more executors. Those of one site share the partitions 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
 from finality.clock import SystemClock
-from finality.core.errors import UsageError
+from finality.core.errors import DependencyError, UsageError
 from finality.core.interfaces import NoStepHook, StepHook
 from finality.core.notes import Notes
 from finality.core.plurals import counted
@@ -24,8 +25,10 @@ from finality.features.actions.request_store import Memory
 from finality.features.actions.still_needed_check import NeedCheck, Question, ask_validator
 from finality.features.actions.targets.dispatch import ExecutionContext, Result, carry_out
 from finality.host.shared_resources import Shared
+from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.group_reader import KafkaGroupReader
 from finality.kafka.client.read_to_end import start_offsets
+from finality.kafka.notes_topic import read_notes
 from finality.kafka.send_command import read_control
 from finality.outbound.proxy_and_tls import Route
 from finality.runtime.service_log import SERVICE_LOG
@@ -56,6 +59,19 @@ def actions_of(context: Context) -> dict[tuple[str, str], Action]:
     return read_actions(folder, lambda line: SERVICE_LOG.event("rerun_unstated", line, "warning"))
 
 
+def _read_other_sites(site: OpenSite, notes: Notes) -> None:
+    """Add the notes of the other sites that are reachable, which say what their executors have already sent.
+
+    A process follows those sites only in the background, so a new executor could otherwise repeat a request first.
+    """
+    others = {name: row for name, row in site.context.sites.items() if name != site.name}
+    for name, row in others.items():
+        with suppress(DependencyError, UsageError):
+            found, _ = read_notes({name: KafkaSettings.of(row.kafka)}, site.names)
+            for key, value in found.values().items():
+                notes.read(name, key, value)
+
+
 def executor_of(
     site: OpenSite,
     hook: StepHook | None = None,
@@ -73,6 +89,8 @@ def executor_of(
     notes, active = shared.notes(), shared.active_site()
     control = read_control(site.kafka, site.names)
     first_epoch = control.last[0]
+    if first_epoch > 1:
+        _read_other_sites(site, notes.notes)
     topic = site.names.topic("commands")
 
     def over_gap(topic_id: str, partition: int, offset: int) -> int:
