@@ -119,9 +119,10 @@ USUAL = (
     "release-start",
     "release-memory",
 )
-EVIDENCE = (  # The word `evidence` runs these, which are all that docs/reference/EVIDENCE.md reports.
+EVIDENCE = (  # The word `evidence` runs these, which give all timings of docs/reference/EVIDENCE.md.
     "storm",
     "tenants",
+    "delays",
     "rates",
     "local",
     "failover",
@@ -129,8 +130,11 @@ EVIDENCE = (  # The word `evidence` runs these, which are all that docs/referenc
     "realistic",
     "copy",
     "distance",
+    "versions",
     "sizes",
     "large",
+    "timeline",
+    "pings",
     "recovery",
 )
 LIMIT_S = 3_600.0  # of one bench: it ends what hangs, and leaves time for slow machines
