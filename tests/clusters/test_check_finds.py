@@ -12,6 +12,7 @@ from finality.settings import load_context
 from finality.site.check_servers import check_servers, judge
 from finality.site.open_site import redis_options
 from support.cases.fault_case import Case
+from support.servers.redis_servers import RedisServer, flavours
 
 
 def test_check_reports_only_settings_that_lose_records_or_block_votes(case: Callable[..., Case]) -> None:
@@ -38,6 +39,21 @@ def test_check_reports_redis_clock_skew_and_old_version(case: Callable[..., Case
     facts = facts_of(here.site.redis.all[0], redis_options(context, "primary"))
     assert facts.version >= (7, 0)
     assert [row.found for row in judge(facts._replace(version=(6, 2, 14)), time.time())] == ["6.2.14"]
+
+
+def test_check_accepts_every_generated_redis_user_and_reports_a_wrong_password(case):
+    here = case(sources=())
+    (here.folder / "users.txt").write_text("r1 secret\nprojector secret\nreader secret\n")
+    users = here.finality("setup", "redis-users", str(here.folder / "users.txt"))
+    users.assert_exits(0)
+    rules = users.output.splitlines()
+    names = [rule.split()[1] for rule in rules[1:]]
+    assert len(names) == 3
+    with RedisServer(flavours()["valkey"], acl=rules) as redis:
+        for name in names:
+            for password, wanted in (("secret", []), ("wrong", ["vote store"])):
+                config = here.context("user", redis.url, name, password)
+                assert [row.setting for row in check_servers(load_context(str(config)), "primary")] == wanted, name
 
 
 def test_check_before_setup_inspects_servers_and_creates_no_topic(case: Callable[..., Case]) -> None:

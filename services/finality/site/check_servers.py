@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from contextlib import closing
 
 from finality.core.errors import FinalityError
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.setup.broker_limits import broker_limits
 from finality.kafka.setup.topic_plan import Difference
+from finality.redis.acl_users import redis_user
 from finality.redis.version_and_clock import ServerFacts, facts_of
 from finality.settings import Context
-from finality.site.open_site import open_site, redis_options, vote_store_of
+from finality.site.open_site import OpenSite, open_site, read_model_of, redis_options, vote_store_names, vote_store_of
 
 __all__ = ["check_servers", "judge", "told_limits"]
 
@@ -25,16 +27,24 @@ def check_servers(context: Context, name: str, wall: Callable[[], float] = time.
     site = open_site(context, name)
     found: list[Difference] = []
     if site.redis.all:
-        store = vote_store_of(site, context.site(name).voters[0], "check", _TIMEOUT_S)
-        try:
-            store.check()
-            troubles = store.troubles
-        except FinalityError as error:
-            troubles = (str(error),)
-        finally:
-            store.close()
-        found += [Difference("redis", "vote store", trouble, "answers") for trouble in troubles]
+        found += [Difference("redis", "vote store", trouble, "answers") for trouble in _redis_errors(site)]
     return found + told_limits(context, name, wall)
+
+
+def _redis_errors(site: OpenSite) -> tuple[str, ...]:
+    """Use Redis as a voter does, or only read the job table if the configured user is one that may not vote."""
+    options = site.context.site(site.name)
+    table_users = [redis_user(vote_store_names(site), site.name, user) for user in ("projector", "reader")]
+    try:
+        if options.redis.username in table_users:
+            with closing(read_model_of(site)) as table:
+                table.heads([0])
+            return ()
+        with closing(vote_store_of(site, options.voters[0], "check", _TIMEOUT_S)) as store:
+            store.check()
+            return store.troubles
+    except FinalityError as error:
+        return (str(error),)
 
 
 def told_limits(context: Context, name: str, wall: Callable[[], float] = time.time) -> list[Difference]:
