@@ -181,6 +181,10 @@ def test_listed_permissions_suffice_for_setup(secured: Secured, tmp_path: Path) 
         )
     done = finality("--config", config, "setup", "apply", "--partitions", 2, folder=tmp_path)
     assert done.code == 0, done.err
+    denied = finality("--config", config, "setup", "apply", "--partitions", 2, "--acls", *OPTIONS, folder=tmp_path)
+    assert denied.code == 2
+    assert "needs DESCRIBE on the cluster to read them, and ALTER to create them" in denied.err
+    assert "Request(" not in denied.err
     config = _written(tmp_path / "open.toml", "only.setup", secured, "")
     lacking = finality("--config", config, "setup", "check", "--acls", *OPTIONS, folder=tmp_path)
     assert lacking.code == 1

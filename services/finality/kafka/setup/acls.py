@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from concurrent.futures import Future
 from typing import Any, NamedTuple
 
 from confluent_kafka.admin import (  # type: ignore[attr-defined]
@@ -14,7 +15,7 @@ from confluent_kafka.admin import (  # type: ignore[attr-defined]
     ResourceType,
 )
 
-from finality.core.errors import UsageError
+from finality.core.errors import AccessDenied, UsageError
 from finality.core.names import Names
 from finality.kafka.client.connection import KafkaSettings, open_admin
 from finality.kafka.client.watch import ask
@@ -61,7 +62,7 @@ def missing_grants(settings: KafkaSettings, wanted: list[Grant]) -> list[Grant]:
     every = AclBindingFilter(
         ResourceType.ANY, nothing, ResourcePatternType.ANY, nothing, nothing, AclOperation.ANY, AclPermissionType.ANY
     )
-    found = ask(admin.describe_acls(every, request_timeout=_TIMEOUT_S), _where(settings), _TIMEOUT_S + 1)
+    found = _result(admin.describe_acls(every, request_timeout=_TIMEOUT_S), settings)
     there = {
         (row.principal, row.restype.name, row.name, row.resource_pattern_type.name, row.operation.name)
         for row in found
@@ -88,12 +89,20 @@ def add_missing(settings: KafkaSettings, wanted: list[Grant]) -> list[Grant]:
     if bindings:
         admin = open_admin(settings, "acls")
         for future in admin.create_acls(bindings, request_timeout=_TIMEOUT_S).values():
-            ask(future, _where(settings), _TIMEOUT_S + 1)
+            _result(future, settings)
     return missing
 
 
-def _where(settings: KafkaSettings) -> str:
-    return f"access rules at {settings.servers}"
+def _result(request: Future[Any], settings: KafkaSettings) -> Any:
+    """Wait for a request. The broker's text for a denied one only repeats the request, so it is replaced."""
+    where = f"access rules at {settings.servers}"
+    try:
+        return ask(request, where, _TIMEOUT_S + 1)
+    except AccessDenied as error:
+        raise AccessDenied(
+            f"{where}: this user needs DESCRIBE on the cluster to read them, and ALTER to create them; "
+            "use an administrator's login, or give an administrator the output of 'finality setup plan'"
+        ) from error
 
 
 def _key(grant: Grant) -> tuple[str, str, str, str, str]:
