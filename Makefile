@@ -17,7 +17,7 @@ setup: $(READY)
 $(STAMP): deploy/locks/dev.txt pyproject.toml
 	@$(PYTHON) -c 'import sys; sys.exit(0 if sys.version_info >= (3, 11) else "Finality needs Python 3.11 or newer; this is " + sys.version.split()[0] + ". Name another with: make PYTHON=python3.12")'
 	@test -x $(BIN)/python || $(PYTHON) -m venv .venv || { echo "the venv module is missing: install it (Debian: python3-venv)"; exit 1; }
-	@echo "installing packages into .venv (about 60 MB the first time)"
+	@echo "installing packages into .venv (about 200 MB the first time)"
 	@! $(BIN)/pip config list | grep -q -E 'index|proxy' \
 		&& $(INSTALL) $(LOCKED) deploy/locks/uv.txt 2>/dev/null \
 		&& $(BIN)/uv pip install --quiet --system-certs --python $(BIN)/python $(LOCKED) deploy/locks/dev.txt 2>/dev/null \
