@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from concurrent.futures import Future
 from typing import Any, NamedTuple
 
 from confluent_kafka.admin import (  # type: ignore[attr-defined]
@@ -93,7 +92,7 @@ def add_missing(settings: KafkaSettings, wanted: list[Grant]) -> list[Grant]:
     return missing
 
 
-def _result(request: Future[Any], settings: KafkaSettings) -> Any:
+def _result(request: Any, settings: KafkaSettings) -> Any:
     """Wait for a request. The broker's text for a denied one only repeats the request, so it is replaced."""
     where = f"access rules at {settings.servers}"
     try:
