@@ -87,6 +87,8 @@ impl Kernel<'_> {
                 || event.labels.iter().any(|label| self.rerun_labels.iter().any(|name| name == label.0));
             let root = [event.root, event.parent].into_iter().find(|key| by_root && !key.is_empty());
             let date = first_known([event.end, event.start, event.at]).unwrap_or(NO_TIME);
+            let is_open = event.end == NO_TIME;
+            let date = if is_open && event.created != NO_TIME { date.min(event.created) } else { date };
             let history = event.history || is_import;
             let written = match stored.filter(|stored| history || date < stored - PROMPT_MS * 1_000_000) {
                 Some(stored) => Event { history, stored, ..event.clone() }.write(),

@@ -31,6 +31,12 @@ def test_only_the_source_record_decides_the_arrival_time(claimed):
     assert ingested(61, **claimed) == {"stored": str(NOW + 7)}
 
 
+def test_a_prompt_report_of_a_queued_run_has_an_arrival_time():
+    assert ingested(0, phase="RUNNING", created=str(NOW - 61 * 10**9))["stored"] == str(NOW + 7)
+    assert "stored" not in ingested(0, phase="RUNNING", created=str(NOW - 59 * 10**9))
+    assert "stored" not in ingested(0, phase="SUCCEEDED", created=str(NOW - 61 * 10**9), end=str(NOW))
+
+
 def test_a_marked_import_has_an_arrival_time_at_any_age():
     assert ingested(0, ((HISTORY, b"true"),)) == {"history": True, "stored": str(NOW + 7)}
 

@@ -137,14 +137,22 @@ def _deadline_ns(run: StoredRun) -> int:
         limit = parse_duration(run.expected["deadline"].removeprefix("<= "))
         if run.reported_end_ns is not None:
             return run.reported_end_ns - parse_duration(run.actual["deadline"]) + limit
-        begun = run.slot_ns or min(filter(None, (run.created_ns, run.start_ns)), default=0)
-        if begun and run.kind == "delta" and not run.slot:
-            # A delta may omit the slot, but its age counts from there. Without one, it counts from a later clock tick.
-            origin = run.time_ns - parse_duration(run.actual["deadline"])
-            is_slot = origin % 10**9 == 0
-            begun = origin if is_slot else begun
+        begun = _origin_ns(run)
         return begun + limit if begun and (run.attempts or 1) == 1 else 0
     return 0
+
+
+def _origin_ns(run: StoredRun) -> int:
+    """The time from which the deadline of an open run counts, or 0 if it is unknown."""
+    earliest = min(filter(None, (run.created_ns, run.start_ns)), default=0)
+    if not earliest or run.kind == "amendment":
+        return run.slot_ns or earliest
+    # The run's age counts from its slot, or else from a clock tick shortly after its first report.
+    counted_from = run.time_ns - parse_duration(run.actual["deadline"])
+    if run.slot:  # The slot of a run without a schedule only describes it.
+        return min(run.slot_ns, earliest, key=lambda time: abs(time - counted_from))
+    is_omitted_slot = run.kind == "delta" and counted_from % 10**9 == 0
+    return counted_from if is_omitted_slot else earliest
 
 
 def as_clause(text: str) -> str:

@@ -1,7 +1,7 @@
 """Records in an event when Finality first stored it, and whether it was imported (fold version 4).
 
 The time comes from the source record, so reading a record twice gives the same event. An event that was stored within
-a minute of its own time stays as it is.
+a minute of its own time stays as it is, unless its run is open and was created earlier than that.
 """
 
 from __future__ import annotations
@@ -26,7 +26,10 @@ def with_arrival(event: Event, record: Record, stored_ms: int) -> Event:
     stored = stored_ms * 10**6 + record.offset % 10**6
     is_history = event.history or (HISTORY, b"true") in record.headers
     date = event.end or event.start or event.at
-    if 0 < stored_ms < _LATEST_MS and (is_history or not date or int(date) < stored - _PROMPT_NS):
+    is_late = not date or int(date) < stored - _PROMPT_NS
+    # The deadline counts from the creation, and its timer needs `stored` to deduct the time in the queue.
+    was_queued = event.created and not event.end and int(event.created) < stored - _PROMPT_NS
+    if 0 < stored_ms < _LATEST_MS and (is_history or is_late or was_queued):
         return replace(event, history=is_history, stored=str(stored))
     return replace(event, stored="") if event.stored else event
 

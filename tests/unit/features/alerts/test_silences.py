@@ -176,3 +176,18 @@ def test_an_update_that_a_silence_interrupted_is_sent_once_with_its_news() -> No
         case.run(5 * MINUTE)
         sent = [(sorted(body["data"]["affected"]), body["data"].get("update")) for body in server.bodies]
         assert sent == [(["import"], None), (["export", "import"], True)]
+
+
+def test_an_update_keeps_its_id_when_a_silence_interrupts_its_retries():
+    with closing(AlertCase("webhook")) as case:
+        server = case.servers["webhook"]
+        case.alerting.broken(problem(1, case.now, series="import", what="failed"))
+        case.run(MINUTE)
+        server.faults.extend([Fault(503, taken=True)] * 100)
+        case.alerting.broken(problem(2, case.now, series="export", what="failed"))
+        case.run(30_000)
+        hush(case, 2 * MINUTE)
+        case.run(MINUTE)
+        server.faults.clear()
+        case.run(5 * MINUTE)
+        assert len(server.seen) == 2, "the opening and one update"

@@ -52,6 +52,17 @@ def test_a_missed_slot_is_described_from_its_metrics_whatever_its_texts_say():
     assert written(what_missed(run)) == "no run had ended by 02:05:10 UTC"
 
 
+@pytest.mark.parametrize(("expired", "deadline"), [("02:10:00", "02:10"), ("02:14:02", "02:14")])
+def test_a_deadline_counts_from_the_slot_only_if_the_state_machine_counted_from_it(expired, deadline):
+    run = StoredRun(kind="outcome", outcome="EXPIRED", phase="RUNNING", time=str(ns(f"2024-01-05T{expired}Z")))
+    run.slot = str(ns("2024-01-05T02:04Z"))
+    run.start = str(ns("2024-01-05T02:08Z"))
+    run.delta = {"deadline": "UNMET"}
+    run.expected = {"deadline": "<= 6m"}
+    run.actual = {"deadline": "6m"}
+    assert written(what_missed(run)) == f"had not ended by its {deadline} UTC deadline"
+
+
 def test_a_missed_interval_in_the_log_of_an_earlier_release_is_decoded():
     run = StoredRun(reason="NEVER_BEGAN", slot="1", end=str(ns("2024-01-05T02:05:10Z")))
     run.word = "no run succeeded by 2024-01-05T02:05Z"

@@ -129,11 +129,11 @@ def is_repeat(before: DeliveryState | None, message: DeliveryState) -> bool:
 
 
 def is_retried_for(told: DeliveryState | None, sequence: int) -> bool:
-    """Whether an opening that is being retried certainly names the miss with this sequence number.
+    """Whether a message that is being retried certainly names the miss with this sequence number.
 
     Only its newest miss is certain, because a silence may have kept an older one out of the first attempt.
     """
-    return told is not None and told.how == "doubtful" and told.open and not told.reminders and told.covers == sequence
+    return told is not None and told.how == "doubtful" and told.open and told.covers == sequence
 
 
 def _is_past_condition(alert: StoredAlert) -> bool:
