@@ -17,6 +17,7 @@ from confluent_kafka.admin import (  # type: ignore[attr-defined]
 from finality.core.errors import AccessDenied, UsageError
 from finality.core.names import Names
 from finality.kafka.client.connection import KafkaSettings, open_admin
+from finality.kafka.client.errors import error_of, is_login_error
 from finality.kafka.client.watch import ask
 from finality.kafka.setup.permissions import Right, rights_of, services
 
@@ -98,6 +99,8 @@ def _result(request: Any, settings: KafkaSettings) -> Any:
     try:
         return ask(request, where, _TIMEOUT_S + 1)
     except AccessDenied as error:
+        if is_login_error(error_of(request.exception())):
+            raise
         raise AccessDenied(
             f"{where}: this user needs DESCRIBE on the cluster to read them, and ALTER to create them; "
             "use an administrator's login, or give an administrator the output of 'finality setup plan'"
