@@ -86,11 +86,15 @@ def _judge(report: dict[str, Any], commands: int) -> None:
     copies = sum(row["fate"] == "OPEN" and row["kind"] == "command" for row in report["orphans"])
     records = report["sums"]["fates"]["OPEN"] - copies
     unread = report["sums"]["unread"]
-    if records or unread:
+    missing = []
+    if records:
+        missing.append(f"{counted(records, 'record')} that {old} had ingested")
+    if unread:
+        missing.append(f"{counted(unread, 'unread record')} from the source topics of {old}")
+    if missing:
         raise Failed(
-            f"{new} is missing {counted(records, 'record')} that {old} had ingested, and {unread} still unread in its "
-            "source topics; wait until 'finality serve' has recovered them, or with separate processes "
-            f"run 'finality run ingest --from {old} --site {new}'"
+            f"{new} is missing {', and '.join(missing)}; wait until 'finality serve' has recovered them, or with "
+            f"separate processes run 'finality run ingest --from {old} --site {new}'"
         )
     if commands:
         raise Failed(f"{counted(commands, 'command')} reached only {old}; repeat at {new} those that still apply")

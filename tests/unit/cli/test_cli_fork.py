@@ -32,7 +32,7 @@ def test_text_report_lists_missing_records_and_the_recovery_command(
     found = report(sites)
     monkeypatch.setattr(site_fork, "fork_of", lambda context, epoch, keep, progress, in_order: (found, ""))
     with pytest.raises(
-        Failed, match=r"dr is missing 1 record that primary had ingested, and 0 .* ingest --from primary --site dr"
+        Failed, match=r"dr is missing 1 record that primary had ingested; wait .* ingest --from primary --site dr"
     ):
         command_line("site")(["--config", "site.toml", "site", "fork"], standalone_mode=False)
     lines = [" ".join(line.split()) for line in capsys.readouterr().out.splitlines()]
@@ -41,6 +41,20 @@ def test_text_report_lists_missing_records_and_the_recovery_command(
     assert lines[4] == "not replicated: 2 source records from the last 20 ms; 1 OFFERED, 1 OPEN"
     assert f"0@13 event t/s/i/run/12 {SOURCE_TOPIC} 0@12 OFFERED at 15" in lines
     assert "t/s/i/run/13 SATISFIED open" in lines
+
+
+@pytest.mark.parametrize(
+    ("records", "text"),
+    [
+        (0, "dr is missing 3 unread records from the source topics of primary;"),
+        (2, "dr is missing 2 records that primary had ingested, and 3 unread records from the source topics of"),
+    ],
+)
+def test_error_names_only_the_kinds_of_records_that_are_missing(records, text):
+    sums = {"fates": {"OPEN": records}, "unread": 3}
+    found = {"from": {"site": "primary"}, "to": {"site": "dr"}, "orphans": [], "sums": sums}
+    with pytest.raises(Failed, match=text):
+        site_fork._judge(found, 0)
 
 
 @pytest.mark.usefixtures("_configured")
