@@ -158,7 +158,8 @@ class Operator:
         deadline = time.monotonic() + _READY_S
         while True:
             trial = Command(self._ground.place, to, "site", "takeover", "--planned", "--to", to, "--dry-run")
-            self.wait(_READY_S, partial(_has_ended, trial))
+            if not self.wait(_READY_S, partial(_has_ended, trial)):
+                raise Failed(f"the dry run of a switchover to {to} did not end within {_READY_S:.0f} s; check the load")
             if trial.exit_code == 0:
                 return
             if time.monotonic() > deadline:

@@ -5,6 +5,9 @@ from __future__ import annotations
 from types import SimpleNamespace
 from unittest.mock import Mock
 
+import pytest
+
+from finality.core.errors import Failed
 from finality.features.drills import steps
 from finality.features.drills.scenario import Scenario, Step
 
@@ -33,3 +36,13 @@ def test_ingest_waits_at_the_new_site_before_a_switchover_begins(monkeypatch):
 def test_a_failover_is_not_prepared(monkeypatch):
     actions = actions_of(monkeypatch, Step("takeover", kind="forced"))
     assert actions == ["dr: site takeover --forced", "dr: ingest --from primary"]
+
+
+def test_a_dry_run_that_does_not_end_in_time_is_not_reported_as_a_refusal(monkeypatch):
+    running = SimpleNamespace(pid=1, exit_code=None, last_words=lambda: "dr is ready")
+    monkeypatch.setattr(steps, "Command", lambda *words: running)
+    monkeypatch.setattr(steps, "_READY_S", 0)
+    ground = SimpleNamespace(place=SimpleNamespace(first="primary", second="dr"))
+    operator = steps.Operator(ground, Mock(), Mock(), Mock(), lambda: None)
+    with pytest.raises(Failed, match="the dry run of a switchover to dr did not end within"):
+        operator.run(Scenario("A test", (Step("takeover"),)))
