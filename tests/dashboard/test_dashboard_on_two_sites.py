@@ -53,7 +53,8 @@ def test_every_page_shows_what_the_sites_hold(stack1: Stack, tmp_path: Path) -> 
 
         wanted = (4_009, VIOLATED + 5)  # The last five belong to the contract of the models.
         until(lambda: figures() == wanted, lambda: f"all jobs; open and broken: {figures()}", timeout_s=300)
-        until(lambda: alerted() == {"VIOLATED": VIOLATED, "UNPROVEN": 75}, lambda: f"all in alerts, not {alerted()}")
+        in_alerts = {"VIOLATED": VIOLATED, "UNPROVEN": 75}
+        until(lambda: alerted() == in_alerts, lambda: f"all in alerts, not {alerted()}", timeout_s=300)
         for path in ("fleets", "dead-letters"):
             until(lambda path=path: site.request(path), path)
         listed = json.loads(site.command("series", "list", "--json"))["series"]

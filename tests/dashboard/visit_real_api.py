@@ -78,7 +78,7 @@ def crowd(browser: Browser, base: str) -> list[str]:
 def whole(browser: Browser, base: str) -> list[str]:
     """Each page of two real sites with those jobs; a picture of each goes to the current folder."""
     shown = {
-        "overview": ("/", "3,276 runs of contract borg"),
+        "overview": ("/", "4 open incidents"),  # A narrow screen lists only the first two.
         "jobs": ("/jobs", "borg"),
         "job": (RANKING, "0.907"),
         "causes": ("/causes", "Analyse"),
