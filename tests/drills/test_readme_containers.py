@@ -18,7 +18,7 @@ from support.waiting import until
 __all__ = ["engine"]
 
 pytestmark = pytest.mark.chaos
-VIOLATION = '"job":"acme/canonical/nightly/training/ranking-0309","kind":"outcome","outcome":"VIOLATED"'
+VIOLATION = '"job":"acme/canonical/nightly/training/ranking-0309","kind":"outcome",.*"outcome":"VIOLATED"'
 
 
 def test_the_drill_meets_its_goals_and_kcat_reads_the_outcomes(engine, tmp_path):
@@ -35,4 +35,4 @@ def test_the_drill_meets_its_goals_and_kcat_reads_the_outcomes(engine, tmp_path)
         for line in (drill, *send):
             assert shell.run(f"{inside} {line}") == 0, shell.output()
         assert list(tmp_path.glob(".finality/drills/*/report.html"))
-        until(lambda: shell.run(f"{inside} {consume} -e | grep -F '{VIOLATION}'") == 0, shell.output)
+        until(lambda: shell.run(f"{inside} {consume} -e | grep '{VIOLATION}'") == 0, shell.output)
