@@ -159,8 +159,8 @@ MUTANTS = (
     Mutant(
         "a batch in doubt comes back in the wrong order",
         LINK,
-        "extendleft(reversed(self._under_way))",
-        "extend(self._under_way)",
+        "self._waiting.extendleft(reversed(self._under_way))",
+        "self._close_group()\n                self._waiting.extend(self._under_way)",
     ),
     Mutant(
         "bytes of a letter are asked for that lies there",
