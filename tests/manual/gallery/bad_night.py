@@ -26,6 +26,7 @@ def play(site):
         site.command("alerts", "test", receiver)
     minute = int(time.time()) // 60 + 1
     _apply_contracts(site, minute)
+    time.sleep(15)  # Messages name their tenant once the site has noticed that it has several.
     _fail(site)
     _await(site, "Failed", "Incident with dependants", "Needs approval", "Many series at once")
     _run(site, "data", "sales-report", rows=0)
