@@ -191,3 +191,36 @@ def test_an_update_keeps_its_id_when_a_silence_interrupts_its_retries():
         server.faults.clear()
         case.run(5 * MINUTE)
         assert len(server.seen) == 2, "the opening and one update"
+
+
+def test_an_update_waits_under_its_id_while_only_its_own_series_is_silenced():
+    with closing(AlertCase("webhook")) as case:
+        server = case.servers["webhook"]
+        case.alerting.broken(problem(1, case.now, series="import", what="failed"))
+        case.run(MINUTE)
+        server.faults.extend([Fault(503, taken=True)] * 100)
+        case.alerting.broken(problem(2, case.now, series="export", what="failed"))
+        case.run(30_000)
+        hush(case, 10 * MINUTE, series="export")
+        case.run(5_000)
+        server.faults.clear()
+        case.run(20 * MINUTE)
+        assert len(server.seen) == 2, "the opening and one update"
+
+
+@pytest.mark.parametrize(("remind", "updates"), [(0, [None]), (4 * MINUTE, [None, None, None])])
+def test_a_silenced_update_becomes_no_reminder_and_holds_none_back(remind, updates):
+    with closing(AlertCase("webhook")) as case:
+        server = case.servers["webhook"]
+        case.alerting.broken(problem(1, case.now, series="import", what="failed", remind_ms=remind))
+        case.run(MINUTE)
+        server.faults.extend([Fault(503)] * 100)
+        case.alerting.broken(problem(2, case.now, series="export", what="failed", remind_ms=remind))
+        case.run(30_000)
+        hush(case, 10 * MINUTE, series="export")
+        case.run(5_000)
+        server.faults.clear()
+        case.run(9 * MINUTE)
+        assert [body["data"].get("update") for body in server.bodies] == updates
+        case.run(2 * MINUTE)
+        assert sorted(server.bodies[len(updates)]["data"]["affected"]) == ["export", "import"]

@@ -53,6 +53,7 @@ class Backlog(NamedTuple):
     is_silenced: bool = False
     labels: tuple[str, ...] = ()
     first: int = 0  # The lowest sequence number that waits for an update.
+    is_update_silenced: bool = False  # Nothing waits, and a silence covers the newest miss of the last message.
 
 
 def update_at(told: DeliveryState, joined: int, is_dependant: bool) -> int:
@@ -103,7 +104,10 @@ def next_message(
             return None if alert.is_open else replace(_ending(alert, told, backlog, now), is_late=not told.reminders)
         if told.open and not alert.is_open and (backlog.is_silenced or send_policy.is_human):
             return replace(_ending(alert, told, backlog, now), is_late=not told.reminders)
-        if told.open and alert.is_open and told.updates[-1:] == (told.at,) and backlog.first > told.covers:
+        is_update = told.open and alert.is_open and told.updates[-1:] == (told.at,)
+        if is_update and backlog.is_update_silenced:  # It is repeated under its ID when the silence ends.
+            return _while_open(alert, told, backlog, send_policy, now, is_acknowledged)
+        if is_update and backlog.first > told.covers:
             # A silence has taken the misses out of this update, so a repeat would have no news.
             return _while_open(alert, told, backlog._replace(due=now), send_policy, now, is_acknowledged)
         is_late = told.is_late or (told.open and not alert.is_open and not told.reminders)

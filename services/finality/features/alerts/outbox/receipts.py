@@ -135,7 +135,10 @@ def backlog_of(alert: StoredAlert, misses: Sequence[Miss], name: str, silenced: 
     waiting = [miss for miss in own if miss.receipts[name].is_waiting]
     if not waiting:
         runs = [miss for miss in own if miss.cause != "BUDGET"] or own
-        return Backlog(is_silenced=all(miss.key in silenced for miss in [one for one in runs if not one.why] or runs))
+        if all(miss.key in silenced for miss in [one for one in runs if not one.why] or runs):
+            return Backlog(is_silenced=True)
+        held = {miss.sequence for miss in own if miss.receipts[name].state == "silenced"}
+        return Backlog(is_update_silenced=told is not None and told.covers in held)
     covers = max(miss.sequence for miss in waiting)
     if told is not None and told.open:
         # A further miss of a series that is known to fail is merged without a message, so it introduces no incident.
