@@ -74,6 +74,12 @@ pub fn follow_schedule(job: &mut Job, shape: &Shape, event: &Event, log_time: i6
     None
 }
 
+/// Whether an event may have shortened the deadline timer. `before` is the job's earliest time before that event.
+pub fn was_created_earlier(job: &Job, shape: &Shape, before: i64) -> bool {
+    let is_watched = job.is_v5 && shape.deadline != 0 && !has_ended(job.phase);
+    is_watched && before != NO_TIME && i128::from(job.earliest()) < i128::from(before) - ENDING_WAIT
+}
+
 fn is_beyond_deadline(job: &Job, shape: &Shape, time: i128) -> bool {
     shape.deadline != 0 && job.begun() != NO_TIME && i128::from(job.begun()) < time - shape.deadline
 }

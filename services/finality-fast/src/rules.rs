@@ -7,7 +7,7 @@ use crate::entries::Statement;
 use crate::event::{has_ended, Event};
 use crate::job::Job;
 use crate::json::NO_TIME;
-use crate::limits::{ended_late, follow_schedule, is_history, lacks_schedule, settle_time, watch};
+use crate::limits::{ended_late, follow_schedule, is_history, lacks_schedule, settle_time, was_created_earlier, watch};
 use crate::shape::Shape;
 
 const MAX_ENTRY: usize = 65_536;
@@ -47,9 +47,10 @@ pub fn observe<'a>(mut job: Job<'a>, shape: &Shape, event: &Event<'a>, time: Tim
     }
     let parent = job.description.text(PARENT);
     let attempts = job.attempts();
+    let earliest = job.earliest();
     let moved = job.merge(event)?;
     let may_restart = job.is_v4 && shape.deadline != 0 && job.attempts() > attempts.max(1);
-    if may_restart || !job.has_current_metrics() {
+    if may_restart || was_created_earlier(&job, shape, earliest) || !job.has_current_metrics() {
         return None;
     }
     if !parent.is_empty() && job.description.text(PARENT) != parent {

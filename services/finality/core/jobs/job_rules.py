@@ -165,9 +165,11 @@ class JobRules:
         if job.is_v4:
             limits.before_merge(self.state, job, event, order is not None)
         due = limits.scheduled_end(job)
+        earliest = job.earliest
         moved = job.merge(event, at, counts, self.state.fold_version, order)
         moved = self._follow_attempts(job) or moved
         limits.follow_schedule(self.state, job, event, due)
+        limits.follow_creation(self.state, job, earliest)
         if contract.contiguous and event.revision:
             moved = barrier.applied(job, event, self.state.fold_version) or moved
             moved = self._follow_attempts(job) or moved

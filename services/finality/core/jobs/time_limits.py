@@ -21,6 +21,7 @@ __all__ = [
     "ENDING_WAIT",
     "before_merge",
     "first_wait",
+    "follow_creation",
     "follow_schedule",
     "is_next_attempt",
     "open_limits",
@@ -102,14 +103,35 @@ def follow_schedule(state: State, job: Job, event: Event, before: int | None) ->
             job.deadline = state.timers.start(state.log_time, job.key, DEADLINE, ENDING_WAIT)
 
 
+def follow_creation(state: State, job: Job, before: int) -> None:
+    """Shorten the deadline timer if a merged event shows that the run was created over a minute earlier than known.
+
+    `before` is the job's earliest time before the merge. A smaller difference can come from the sender's clock.
+    """
+    if not job.is_v5 or job.phase in ENDED or not job.contract.deadline or scheduled_end(job) is not None:
+        return
+    if not NO_TIME < job.begun == job.earliest < before - ENDING_WAIT:
+        return
+    due = job.begun + job.contract.deadline
+    left = job.deadline - state.log_time if job.deadline > 0 else -job.deadline
+    if max(due - state.log_time, ENDING_WAIT) >= left:
+        return
+    if due > state.log_time + ENDING_WAIT:
+        job.deadline = state.timers.until(job.key, DEADLINE, due)
+    else:
+        job.deadline = state.timers.start(state.log_time, job.key, DEADLINE, ENDING_WAIT)
+
+
 def overdue_for(state: State, job: Job) -> int:
     """Return how long an open job is overdue in log time (at least 1), or 0. Fold version 1 always returns 0."""
     if state.fold_version == 1 or not 0 < job.deadline <= state.log_time:
         return 0
     due = job.deadline
     limit = job.contract.deadline
-    if job.is_v4 and limit and job.begun != NO_TIME and (job.stored or scheduled_end(job) is not None):
-        due = min(due, job.begun + limit)
+    if job.is_v4 and limit and job.begun != NO_TIME:
+        has_waited = job.is_v5 and job.begun + limit < due - ENDING_WAIT
+        if job.stored or has_waited or scheduled_end(job) is not None:
+            due = min(due, job.begun + limit)
     return max(state.log_time - due, 1)
 
 

@@ -188,10 +188,12 @@ class JobLifecycle:
         if job.is_v4:
             time_limits.prepare(self.world, job, event)
         scheduled = job.scheduled_end if job.is_v4 else None
+        earliest = job.evidence.earliest
         moved = job.observe(event, self.world.fold_version, counts)
         moved = review(self.world, job) or moved
         if job.is_v4:
             time_limits.reschedule(self.world, job, scheduled)
+            time_limits.shorten(self.world, job, earliest)
         elif contract.deadline and job.slot_counts(event, self.world.fold_version):
             due = (job.evidence.slot or 0) + contract.deadline
             job.timers["deadline"] = self.world.alarm(job.key, "deadline", due)

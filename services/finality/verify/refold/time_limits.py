@@ -9,7 +9,7 @@ from finality.verify.refold.job_state import BEYOND_LIMIT, DISPUTED, EXPIRED, IM
 from finality.verify.refold.parse_events import ENDED, time_of
 from finality.verify.refold.partition_interface import World
 
-__all__ = ["MINUTE", "deduct_pause", "limits_of", "prepare", "reschedule", "start_deadline", "watch"]
+__all__ = ["MINUTE", "deduct_pause", "limits_of", "prepare", "reschedule", "shorten", "start_deadline", "watch"]
 
 MINUTE = 60 * 10**9
 
@@ -45,6 +45,23 @@ def reschedule(world: World, job: Job, before: int | None) -> None:
     if world.log_time < due and job.stored < due:
         job.timers["deadline"] = world.alarm(job.key, "deadline", due)
     elif not 0 < job.timers["deadline"] <= world.log_time + MINUTE // 12:
+        job.timers["deadline"] = world.start(job.key, "deadline", MINUTE)
+
+
+def shorten(world: World, job: Job, before: int | None) -> None:
+    """Shorten the deadline timer of a job whose origin, its earliest time, is now over a minute before `before`."""
+    seen = job.evidence
+    limit = job.contract.deadline
+    if not (job.is_v5 and limit) or seen.ended or job.scheduled_end is not None:
+        return
+    if before is None or job.begun is None or job.begun != seen.earliest or before - job.begun <= MINUTE:
+        return
+    timer = job.timers["deadline"]
+    fires = timer if timer > 0 else world.log_time - timer
+    due = job.begun + limit
+    if world.log_time + MINUTE < due < fires:
+        job.timers["deadline"] = world.alarm(job.key, "deadline", due)
+    elif due <= world.log_time + MINUTE < fires:
         job.timers["deadline"] = world.start(job.key, "deadline", MINUTE)
 
 

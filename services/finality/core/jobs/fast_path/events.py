@@ -39,7 +39,7 @@ from finality.core.jobs.outcome import ended_late, lacks_start
 from finality.core.jobs.rollouts.canaries import is_canary
 from finality.core.jobs.select_contract import better_contract
 from finality.core.jobs.state import State
-from finality.core.jobs.time_limits import first_wait, is_next_attempt, watch_limits
+from finality.core.jobs.time_limits import ENDING_WAIT, first_wait, is_next_attempt, watch_limits
 from finality.core.jobs.timers import DEADLINE
 
 __all__ = ["UsualEvents"]
@@ -247,12 +247,16 @@ class UsualEvents:
         return _join(job, event, at, order)
 
     def _needs_rules(self, job: Job, event: DescribedEvent | None) -> bool:
-        """Return whether an event needs the general rules, because it may restart the job's deadline, arrives after
-        that deadline, or may change the job's contract.
+        """Return whether an event needs the general rules, because it may move the job's deadline, arrives after that
+        deadline, or may change the job's contract.
         """
         assert event is not None
         if job.contract.deadline and (0 < job.deadline <= self._state.log_time or is_next_attempt(job, event)):
             return True
+        if job.contract.deadline and job.is_v5 and event.phase not in ENDED:
+            times = (event.created, event.start, event.at)
+            if any(int(time) < job.earliest - ENDING_WAIT for time in times if time):
+                return True
         known = job.description
         if known and known.whole.name and known.whole.series and job.contract.version:
             return False

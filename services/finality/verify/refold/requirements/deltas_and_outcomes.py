@@ -11,7 +11,7 @@ from finality.verify.refold.partition_interface import World
 from finality.verify.refold.requirements.await_evidence import basis_of, term_fields
 from finality.verify.refold.requirements.evaluate import Judgement, judge_job, late_judgement, outcome_of
 from finality.verify.refold.requirements.quantities import short_time
-from finality.verify.refold.time_limits import limits_of
+from finality.verify.refold.time_limits import MINUTE, limits_of
 
 __all__ = ["described", "is_overdue", "lateness", "outcome_entry", "say_delta"]
 
@@ -27,7 +27,10 @@ def lateness(world: World, job: Job) -> int:
         return 0
     late = max(1, world.log_time - job.timers["deadline"])
     limit = job.contract.deadline
-    if job.is_v4 and limit and job.begun is not None and (job.scheduled_end is not None or job.stored):
+    if not (job.is_v4 and limit) or job.begun is None:
+        return late
+    waited = job.timers["deadline"] - job.begun - limit
+    if job.scheduled_end is not None or job.stored or (job.is_v5 and waited > MINUTE):
         return max(late, world.log_time - job.begun - limit)
     return late
 
