@@ -58,7 +58,9 @@ def send_traffic(kind: str, url: str, rate: float, seconds: float, query: str = 
     began = time.monotonic()
 
     def send(client: int) -> int:
-        with closing(HTTPConnection(address.netloc, timeout=60)) as connection:
+        # Together, the clients can exceed the rate limit of one caller, so each has its own address.
+        source = (f"127.0.0.{client + 1}", 0) if address.hostname == "127.0.0.1" else None
+        with closing(HTTPConnection(address.netloc, timeout=60, source_address=source)) as connection:
             for sent, request in enumerate(KINDS[kind](client)):
                 due = began + (sent * _CLIENTS + client) / rate if rate else time.monotonic()
                 if due >= began + seconds and sent % 2 == 0:
