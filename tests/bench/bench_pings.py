@@ -24,6 +24,7 @@ __all__ = ["ping_cost", "pings"]
 
 BEFORE = "fe0009da"
 _RUNS = 100
+_ROUNDS = 5  # Together, they fit into the burst that the rate limit allows one caller.
 
 
 def pings(rounds: int = 5) -> list[Table]:
@@ -55,4 +56,4 @@ def ping_cost(location: str) -> float:
                     assert (await transport.handle_async_request(httpx.Request(method, url))).status_code == 200
             return 2 * _RUNS
 
-        return cpu_us(lambda: runner.run(send()), 7)
+        return cpu_us(lambda: runner.run(send()), _ROUNDS)
