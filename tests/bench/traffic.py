@@ -31,6 +31,7 @@ __all__ = ["KINDS", "send_traffic"]
 
 _NAMES = 200
 _CLIENTS = 8
+_CALLER_RATE = 500  # The API accepts this many requests a second from one caller, and the clients count as one.
 
 
 class _Request(NamedTuple):
@@ -53,16 +54,19 @@ KINDS: dict[str, Callable[[int], Iterator[_Request]]] = {"pings": _pings, "openl
 
 
 def send_traffic(kind: str, url: str, rate: float, seconds: float, query: str = "") -> int:
-    """Return the number of requests, of which two make a run. With a rate of 0, eight clients send without a pause."""
+    """Return the number of requests, of which two make a run.
+
+    With a rate of 0, eight clients send as fast as the server answers, up to the rate limit of one caller.
+    """
     address = urlsplit(url)
     began = time.monotonic()
 
     def send(client: int) -> int:
-        # Together, the clients can exceed the rate limit of one caller, so each has its own address.
-        source = (f"127.0.0.{client + 1}", 0) if address.hostname == "127.0.0.1" else None
-        with closing(HTTPConnection(address.netloc, timeout=60, source_address=source)) as connection:
+        with closing(HTTPConnection(address.netloc, timeout=60)) as connection:
             for sent, request in enumerate(KINDS[kind](client)):
-                due = began + (sent * _CLIENTS + client) / rate if rate else time.monotonic()
+                due = began + (sent * _CLIENTS + client) / (rate or _CALLER_RATE)
+                if not rate:
+                    due = max(due, time.monotonic())
                 if due >= began + seconds and sent % 2 == 0:
                     break
                 time.sleep(max(0, due - time.monotonic()))
@@ -84,7 +88,9 @@ def main(words: Sequence[str]) -> None:
     parser = argparse.ArgumentParser(description=(__doc__ or "").partition("\n")[0])
     parser.add_argument("kind", choices=KINDS)
     parser.add_argument("url", help="the part of a ping's URL before the name, or the URL that takes the events")
-    parser.add_argument("--rate", type=float, default=20, help="requests a second, or 0 for as many as possible")
+    parser.add_argument(
+        "--rate", type=float, default=20, help="requests a second, or 0 for as many as possible, up to 500"
+    )
     parser.add_argument("--seconds", type=float, default=20)
     parser.add_argument("--query", default="", help="a query string for every request, such as create=1")
     parser.add_argument("--pid", type=int, action="append", required=True, help="a process whose CPU time counts")
