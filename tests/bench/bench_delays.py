@@ -17,7 +17,7 @@ from statistics import median
 
 from bench.bench_rows import Row, Table
 from bench.bench_serve import indexed_outcomes, start
-from finality.client import Finality
+from finality.client import Finality, Unavailable
 from serve.served import request
 from support.waiting import until
 from support.web.alert_receivers import SECRET, WebhookServer
@@ -100,7 +100,14 @@ class LargeSite:
                 until(lambda body=reports: request(f"{self.url}/api/v1/script-runs", body)[0] < 300, "the reports")
         index = max(self._folder.rglob("*.sqlite"), key=lambda file: file.stat().st_size)
         until(lambda: indexed_outcomes(index) >= SERIES * _RUNS, "the outcomes", timeout_s=_TIMEOUT_S)
-        self.client.set_destinations([_CHANNEL], contract="fleet")
+        until(self._sets_destination, "the index to catch up", timeout_s=_TIMEOUT_S)
+
+    def _sets_destination(self) -> bool:
+        try:
+            self.client.set_destinations([_CHANNEL], contract="fleet")
+        except Unavailable:  # The index can have all outcomes, and still be reading the records after them.
+            return False
+        return True
 
 
 def _summary(site: LargeSite) -> Callable[[], None]:
