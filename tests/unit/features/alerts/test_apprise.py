@@ -1,7 +1,6 @@
 """The Apprise receiver with the real library. Its requests go to servers on loopback, or are only recorded."""
 
 import json
-import subprocess
 import sys
 from contextlib import closing
 from urllib.parse import parse_qs
@@ -9,6 +8,7 @@ from urllib.parse import parse_qs
 import pytest
 import requests
 
+from clusters.secured import Authority
 from finality.core.errors import UsageError
 from finality.features.alerts import apprise_post
 from finality.features.alerts.alert_state import BrokenJob
@@ -40,13 +40,8 @@ def case(server):
 
 
 @pytest.fixture
-def certificate(tmp_path):
-    cert = tmp_path / "cert.pem"
-    key = tmp_path / "key.pem"
-    request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test"
-    request += " -addext subjectAltName=IP:127.0.0.1,DNS:push.example.com"
-    subprocess.run(["openssl", *request.split(), "-keyout", key, "-out", cert], check=True, capture_output=True)
-    return cert, key
+def authority(tmp_path):
+    return Authority(tmp_path)
 
 
 def first_answer(url, **options):
@@ -100,12 +95,13 @@ def test_only_allowed_urls_are_requested_and_no_redirect_is_followed(server):
     assert [request.target for request in server.received] == [f"/{SECRET}"] * 2
 
 
-def test_requests_use_the_proxy_and_the_ca_file(certificate):
+def test_requests_use_the_proxy_and_the_ca_file(authority):
+    certificate = authority.issue("push", "192.0.2.1")
     with closing(RawServer(certificate)) as server, closing(ProxyServer(server)) as proxy:
-        url = "jsons://push.example.com/jobs?verify=no"
+        url = "jsons://192.0.2.1/jobs?verify=no"
         assert "CERTIFICATE_VERIFY_FAILED" in first_answer(url, proxy=proxy.url).answer
-        assert first_answer(url, proxy=proxy.url, ca_file=str(certificate[0])).is_taken
-        assert [request.target for request in proxy.received] == ["push.example.com:443"] * 2
+        assert first_answer(url, proxy=proxy.url, ca_file=str(authority.file)).is_taken
+        assert [request.target for request in proxy.received] == ["192.0.2.1:443"] * 2
         assert len(server.received) == 1
 
 
@@ -119,10 +115,10 @@ def test_other_users_of_requests_are_not_diverted(server):
 
 
 @pytest.mark.parametrize("url", ["rsyslog://127.0.0.1", "mailto://u:password@127.0.0.1?from=a@example.com"])
-def test_another_protocol_is_refused_if_the_route_restricts_anything(url, certificate):
+def test_another_protocol_is_refused_if_the_route_restricts_anything(url, authority):
     receivers = {"other": ReceiverOptions("apprise", url)}
     assert receiver_route(AlertOptions(receivers=receivers)).allowed is None
-    settings = {"targets": ("https://example.com",), "proxy": "http://127.0.0.1:3128", "ca_file": str(certificate[0])}
+    settings = {"targets": ("https://example.com",), "proxy": "http://127.0.0.1:3128", "ca_file": str(authority.file)}
     for name, value in settings.items():
         with pytest.raises(UsageError, match=f"alerts.receivers.other: alerts.{name} cannot be enforced"):
             receiver_route(AlertOptions(receivers=receivers, **{name: value}))

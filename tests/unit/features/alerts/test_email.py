@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import ssl
-import subprocess
 from email import message_from_bytes
 
 import pytest
 from aiosmtpd.controller import Controller
 from aiosmtpd.smtp import AuthResult
 
+from clusters.secured import Authority
 from finality.core.errors import UsageError
 from finality.features.alerts import smtp_post
 from finality.features.alerts.http_post import http_post
@@ -60,14 +60,11 @@ def test_an_alert_and_its_resolution_form_one_thread_and_a_busy_server_is_asked_
 
 
 def test_the_password_is_sent_only_to_a_server_with_a_trusted_certificate(server, tmp_path, monkeypatch):
-    cert = tmp_path / "cert.pem"
-    key = tmp_path / "key.pem"
+    authority = Authority(tmp_path)
+    ca_file = str(authority.file)
     logins = []
-    request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test"
-    request += " -addext subjectAltName=IP:127.0.0.1"
-    subprocess.run(["openssl", *request.split(), "-keyout", key, "-out", cert], check=True, capture_output=True)
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-    context.load_cert_chain(cert, key)
+    context.load_cert_chain(*authority.issue("mail"))
     monkeypatch.setattr(smtp_post, "_LOOPBACK", ())  # Treat this machine like any other.
     monkeypatch.setattr("finality.features.alerts.try_receivers.time.sleep", lambda seconds: None)
 
@@ -80,11 +77,11 @@ def test_the_password_is_sent_only_to_a_server_with_a_trusted_certificate(server
         return next(try_receivers(AlertOptions(receivers={"mail": receiver}, ca_file=ca_file))).is_taken
 
     starttls = server(tls_context=context, authenticator=authenticate)
-    assert not is_taken("smtp", server(authenticator=authenticate, auth_require_tls=False), str(cert))
+    assert not is_taken("smtp", server(authenticator=authenticate, auth_require_tls=False), ca_file)
     assert not is_taken("smtp", starttls, "")
     assert logins == []
-    assert is_taken("smtp", starttls, str(cert))
-    assert is_taken("smtps", server(ssl_context=context, authenticator=authenticate, auth_require_tls=False), str(cert))
+    assert is_taken("smtp", starttls, ca_file)
+    assert is_taken("smtps", server(ssl_context=context, authenticator=authenticate, auth_require_tls=False), ca_file)
     assert logins == [(b"a@b", b"secret")] * 2
 
 
