@@ -17,6 +17,7 @@ from support.command import finality
 from support.servers.proxy import FaultProxy, Mode
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 ONLY = ("--only", "ingest,reconciler,api")
 JOB = "acme/canonical/prod/run/1"
 
@@ -100,6 +101,6 @@ def test_the_active_site_is_ready_while_its_standby_is_unreachable(serve, skewed
         alone = tmp_path / "alone.toml"
         alone.write_text(config.read_text().replace(stack1.cluster("dr").bootstrap, f"127.0.0.1:{gone.port}"))
         site = skewed(alone)
-        assert "standby dr" in site.logs("alert", alert="RETENTION")["message"]
+        assert "dr cannot be read from primary" in site.logs("alert", alert="SITE_UNAVAILABLE")["message"]
         until(lambda: site.page("/readyz")[0] == 200, lambda: str(site.page("/readyz")), timeout_s=15)
         assert request(f"{site.url}/api/v1/ping/backup")[0] == 503, "The standby may hold tokens."

@@ -125,6 +125,13 @@ groups:
           summary: "site {{ $labels.site }}: retention will soon delete records that a service has not read"
           runbook: docs/PROBLEMS.md#alerts-from-metrics
 
+      - alert: FinalitySiteUnavailable
+        expr: finality_alerts{alert="SITE_UNAVAILABLE"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "site {{ $labels.site }} cannot read another site, which therefore cannot take over"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
       - alert: FinalityCopyOld
         expr: max by (site, partition) (finality_copy_age_seconds) > 60
         for: 1m

@@ -7,10 +7,11 @@ alert's current state, which is why the topic is compacted.
 | name | is open while | causes |
 | --- | --- | --- |
 | QUARANTINED | a replica's result differs from the quorum's | INPUT, FOLD |
-| STALLED | entries are pending and nothing is certified or published | VOTERS, SPLIT, REDIS, LEADER, LOG |
+| STALLED | entries are pending and nothing is certified or published | VOTERS, BEHIND, SPLIT, REDIS, LEADER, LOG |
 | CLOCK | a machine's clock is far from the time of a quorum of voters | FAST, SLOW |
 | DUPLICATE_VOTER | two processes have served one voter and partition for over a minute | PROCESS |
 | RETENTION | a reader still needs records that have used up half of their retention | READER |
+| SITE_UNAVAILABLE | the active site cannot read the topics of another site | the name of that site |
 | DIFFERS | a learner's result differs from the quorum's | class of the first difference |
 | COLLECTOR_BEHIND | a collector is more than its `max_lag` behind | ERROR, RATE_LIMIT, BACKLOG |
 
@@ -44,7 +45,7 @@ __all__ = [
 ]
 
 # These alerts are valid only while the process that raised them is running. The others stay valid after it stops.
-PASSING = ("STALLED", "CLOCK", "RETENTION", "COLLECTOR_BEHIND", "DUPLICATE_VOTER")
+PASSING = ("STALLED", "CLOCK", "RETENTION", "SITE_UNAVAILABLE", "COLLECTOR_BEHIND", "DUPLICATE_VOTER")
 COMPONENT_FAILED = "COMPONENT_FAILED"
 COMPONENT_STALLED = "COMPONENT_STALLED"
 TASK_FAILED = "TASK_FAILED"

@@ -98,7 +98,9 @@ METRIC_DEFINITIONS: Mapping[str, MetricDefinition] = {
     "finality_quarantined": MetricDefinition(
         "gauge", "1 if this replica disagreed with the quorum and is quarantined", _PARTITION
     ),
-    "finality_voters_alive": MetricDefinition("gauge", "Voters that are sending heartbeats", _PARTITION),
+    "finality_voters_alive": MetricDefinition(
+        "gauge", "Voters that are sending heartbeats. It is absent while Redis is unreachable", _PARTITION
+    ),
     "finality_voters_needed": MetricDefinition("gauge", "Voters required for a quorum", _PARTITION),
     "finality_accelerator": MetricDefinition(
         "gauge", "1 if the accelerator holds the partition's jobs", ("partition",)
@@ -266,7 +268,9 @@ METRIC_DEFINITIONS: Mapping[str, MetricDefinition] = {
         "gauge", "Replicated records confirmed at the standby site", ("topic", "partition")
     ),
     "finality_copy_lag_records": MetricDefinition(
-        "gauge", "Records not yet replicated to the standby site", ("topic", "partition")
+        "gauge",
+        "Records not yet replicated to the standby site. It is absent while the active site is unreachable",
+        ("topic", "partition"),
     ),
     "finality_copy_age_seconds": MetricDefinition(
         "gauge", "Replication lag in seconds: the span of data that a failover now would leave behind", _PARTITION

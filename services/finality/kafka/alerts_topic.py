@@ -60,7 +60,7 @@ class KafkaAlerts:
         for key, alert in now.items():
             known = self._said.get(key)
             values: dict[str, Any] = {"alert": alert.name, "cause": alert.cause, "partition": alert.partition}
-            if alert.name != "RETENTION":
+            if alert.name not in ("RETENTION", "SITE_UNAVAILABLE"):
                 self._log.begins("alert", alert.text, key, **values)
             elif known is None:  # It is about another reader or site. A logged condition would make this voter unready.
                 self._log.event("alert", alert.text, "warning", state="began", **values)

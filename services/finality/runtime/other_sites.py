@@ -19,7 +19,7 @@ from finality.runtime.service_log import SERVICE_LOG
 from finality.site.fork.divergence_point import follow_new
 from finality.site.fork.epoch_start import find_opening
 from finality.site.fork.partition_reader import KafkaPartition
-from finality.site.fork.report import Takeover
+from finality.site.fork.report import Takeover, takeover_of
 from finality.site.open_site import OpenSite, open_site
 from finality.site.status import tips_of
 from finality.site.takeover.failback import left_by
@@ -88,7 +88,10 @@ class LagEverywhere:
 
 
 def retention_watch_of(site: OpenSite) -> RetentionWatch:
-    """Build the check that warns when retention is about to overtake a reader of the active site or a copier."""
+    """Build the check that warns when retention is about to overtake a reader of the active site or a copier.
+
+    It also reports each site whose position it cannot read.
+    """
 
     def look() -> list[str]:
         here = Cluster(site.name, site.kafka, site.names)
@@ -98,12 +101,19 @@ def retention_watch_of(site: OpenSite) -> RetentionWatch:
                 other = open_site(site.context, name)
                 found += copy_warnings(here, Cluster(name, other.kafka, other.names))
             except FinalityError as error:
-                found.append(
-                    f"RETENTION: the position of the standby {name} is unknown ({error}); check that it is running"
-                )
+                found.append(_unavailable_line(site, name, error))
         return found
 
     return RetentionWatch(look)
+
+
+def _unavailable_line(site: OpenSite, name: str, error: FinalityError) -> str:
+    """Return the text of the alert for another site whose topics cannot be read. Its second word is that site."""
+    control = read_control(site.kafka, site.names)
+    effect = "it cannot take over"
+    if control.is_forced and takeover_of(site.genesis_value, control.commands).sides.old.site == name:
+        effect += ", and events that it had not replicated before the failover may be stranded there"
+    return f"SITE_UNAVAILABLE: {name} cannot be read from {site.name}, so {effect}: {error}"
 
 
 def is_open_at(site: OpenSite) -> Callable[[int], bool]:

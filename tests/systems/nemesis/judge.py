@@ -14,14 +14,14 @@ _CAUSES = (
     ("bug", r"unexpected|QUARANTINED|\(SPLIT\)"),
     ("clock", r"^CLOCK|clock is too far"),
     ("duplicate", r"^DUPLICATE_VOTER"),
-    ("site", r"^SITE_SILENT|^RETENTION.*standby"),
+    ("site", r"^SITE_(SILENT|UNAVAILABLE)|^RETENTION.*standby"),
     ("disk", r"disk is full|disk full|No space"),
     ("damage", r"damaged|set aside"),
     ("redis", r"\(REDIS\)|^COMPONENT_STALLED.*Redis"),
-    ("voters", r"\(VOTERS\)"),
+    ("voters", r"\(VOTERS\)|or start .*\(BEHIND\)"),
     ("kafka", r"^KAFKA_UNREACHABLE|\(LOG\)|^COMPONENT_STALLED.*new connection fails"),
     ("stopped", r"^COMPONENT_STOPPED"),
-    ("stall", r"^(LOG_TIME_HELD|PROBE_LOST|COMPONENT_STALLED|SOURCE_BEHIND)|\(LEADER\)"),
+    ("stall", r"^(LOG_TIME_HELD|PROBE_LOST|COMPONENT_STALLED|SOURCE_BEHIND)|\((LEADER|BEHIND)\)"),
 )
 
 

@@ -236,6 +236,8 @@ def test_a_clock_that_was_set_back_counts_from_its_next_row() -> None:
         ("VOTERS", ("p1",), {}),
         ("SPLIT", NAMES, {"p1": b"", "p2": b"two", "p3": b"three"}),
         ("LOG", NAMES, {"p1": b"", "p2": b""}),
+        ("LOG", ("p1", "p2"), {"p2": b""}),
+        ("BEHIND", NAMES, {"p1": b""}),
     ],
 )
 def test_stall_alert_includes_its_cause(cause: str, living: tuple[str, ...], votes: dict[str, bytes]) -> None:
@@ -252,6 +254,17 @@ def test_stall_alert_includes_its_cause(cause: str, living: tuple[str, ...], vot
     assert alert.cause == cause
     assert alert.index == 1
     assert alert.key == "primary/0/STALLED/p1"
+
+
+def test_a_stall_with_a_frozen_voter_and_one_that_catches_up_does_not_blame_the_brokers() -> None:
+    desk = Desk("p1")
+    desk.at(10)
+    desk.attest("p1", 4)
+    desk.attest("p2", 0)
+    clocks = {"p1": 0, "p2": 0}
+    desk.alarms.look(desk.view, clocks, True, 0, 10 * SECOND)
+    (alert,) = desk.alarms.look(desk.view, clocks, True, 0, 21 * SECOND)
+    assert alert.text.endswith("wait for p2 to catch up, or start p3 (BEHIND)")
 
 
 def test_unreachable_redis_raises_an_alert_with_cause_redis() -> None:

@@ -43,7 +43,7 @@ class MonitorProblem(msgspec.Struct, frozen=True):
     """A problem that a monitor found.
 
     `name` is the name of the system alert, `subject` is the affected part, and `text` says what to do.
-    `cause` is the code of what a stalled partition waits for, such as REDIS.
+    `cause` is the code of what a stalled partition waits for, such as REDIS, or the site that is unavailable.
     `since` is set only for a team's destination, and is when it began to fail in ms UTC, or 0.
     """
 
@@ -77,6 +77,8 @@ class MonitorProblem(msgspec.Struct, frozen=True):
         """The key under which related problems share one system alert."""
         if self.name in _OUTAGE:
             return "outcomes"
+        if self.name == "SITE_UNAVAILABLE":  # It shares the alert of SITE_SILENT.
+            return f"site/{self.cause}"
         if self.name in (*_BY_SUBJECT, *_LATE_REPORTS):
             return f"{self.name.partition('_')[0].lower()}/{self.subject}"
         return self.name.lower()

@@ -21,7 +21,7 @@ from math import inf
 from typing import NamedTuple
 
 from finality.core.errors import DependencyError, Fenced, IntegrityFault
-from finality.core.interfaces import Appender, Clock, End, RecordReader, StepHook, unread_of
+from finality.core.interfaces import Appender, Clock, End, RecordReader, StepHook
 from finality.core.log.accept_input import Home
 from finality.core.log.partition_copy import Copy, InputTail, LogTail, rebuild_advice
 from finality.core.metrics import MetricSample
@@ -34,6 +34,7 @@ from finality.workers.copier.target_sink import Stream, partition_of
 __all__ = ["Copier", "CopierInterfaces", "CopierOptions", "Freshness", "Tails"]
 
 _SLICE = 500  # records per step; ten times as many would fall out of the CPU cache before they are copied
+_OUTDATED_NS = 30 * 10**9  # A reader fetches the source's end offsets every second.
 
 
 class CopierOptions(NamedTuple):
@@ -123,10 +124,13 @@ class _Flow:
         at = self._partition
         self.fresh.look(self._source.end(at), self._source.position(at), copy.source.place, copy.target.place)
 
-    def lacks(self) -> int | None:
-        """Return the replication lag in records, or None while the source's end offset is unknown."""
-        unread = unread_of(self._source, self._partition)
-        return None if unread is None else unread + max(self.copy.source.place - self.copy.target.place, 0)
+    def lacks(self, now: int) -> int | None:
+        """Return the replication lag in records, or None while the source's end offset is unknown or outdated."""
+        end = self._source.end(self._partition)
+        if end is None or now - end.fetched_at > _OUTDATED_NS:
+            return None
+        unread = max(end.offset - self._source.position(self._partition), 0)
+        return unread + max(self.copy.source.place - self.copy.target.place, 0)
 
     def _check_source(self, since: int) -> None:
         """Raise LOG_SHRUNK if the target is still ahead after the source was read to an end offset fetched later."""
@@ -278,7 +282,7 @@ class Copier:
             place = str(partition)
             for topic, flow in (("input", lane.input), ("log", lane.log)):
                 found.append(MetricSample("finality_copied_records", flow.copy.target.place, (topic, place)))
-                if (lacks := flow.lacks()) is not None:
+                if (lacks := flow.lacks(now)) is not None:
                     found.append(MetricSample("finality_copy_lag_records", lacks, (topic, place)))
             since = min(lane.input.fresh.at, lane.log.fresh.at)
             found.append(MetricSample("finality_copy_age_seconds", (now - since) / 1e9, (place,)))

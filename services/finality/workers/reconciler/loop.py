@@ -99,7 +99,7 @@ class ReconcilerInterfaces(NamedTuple):
     """The reconciler's dependencies.
 
     `open_state` opens the sink of a `state` partition, and None disables flushing. `retention` returns the latest
-    warnings about readers that retention will soon overtake.
+    warnings about readers that retention will soon overtake, and about sites that cannot be read.
     """
 
     input: RecordReader
@@ -332,10 +332,8 @@ class Reconciler:
             found = place.alarms.look(place.view, place.clocks.moving(now), speaks, wall, now)
             opened += {row.key: row for row in self._writer.alerts(place, self._me.replica, now) + found}.values()
         first = self._places.get(0)  # The leader of this partition raises the site-wide alerts.
-        if first is not None and first.seat.role is Role.LEADER and (lines := self._ports.retention()):
-            cause = "READER"
-            text = lines[0]
-            opened.append(Alert("RETENTION", first.seat.replica.home.site, self._me.replica, 0, cause, text))
+        if first is not None and first.seat.role is Role.LEADER:
+            opened += first.alarms.site_wide(self._ports.retention())
         sure = [partition for partition, place in self._places.items() if place.claim.is_sure(now)]
         self._open_alerts = Counter([alert.name for alert in opened])
         self._unwritten = [

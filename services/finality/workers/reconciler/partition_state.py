@@ -109,9 +109,10 @@ class PartitionContext:
                 found[f"finality_{name}_lag_records"] = lag
         voters = replica.tip.voters_of(replica.home.site)
         if voters is not None:
+            found["finality_voters_needed"] = voters.quorum
+        if voters is not None and self.view is not None:  # Only Redis shows which voters are alive.
             moving = self.clocks.moving(now)
             found["finality_voters_alive"] = sum(voter in moving for voter in voters.voters)
-            found["finality_voters_needed"] = voters.quorum
         samples = [MetricSample(name, value, (str(replica.partition),)) for name, value in found.items()]
         samples.append(
             MetricSample(

@@ -4,21 +4,21 @@ A quarantined replica knows only that a quorum computed a different result, and 
 therefore says that the majority may be wrong, and nothing is repaired automatically.
 
 Entries that wait too long are a stall. Its cause is found by checking, in order, whether the vote store is reachable,
-enough voters are alive, enough of them agree, and there is a leader. The lease holder raises this alert, or every
-replica if there is no lease holder.
+enough voters are alive, enough of them agree, there is a leader, and enough of them have reached those entries. The
+lease holder raises this alert, or every replica if there is no lease holder.
 """
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 from finality.core.alerts import Alert
 from finality.core.log.genesis import Voters
 from finality.core.plurals import counted
 from finality.core.quorum.replica import Replica
-from finality.core.quorum.votes import HashAtIndex, PartitionView, quorum_clock
+from finality.core.quorum.votes import HashAtIndex, PartitionView, quorum_clock, quorum_index
 
 __all__ = ["Alarms"]
 
@@ -84,6 +84,15 @@ class Alarms:
             found.append(self._stalled(view, clocks, voters))
         return found
 
+    def site_wide(self, warnings: Sequence[str]) -> list[Alert]:
+        """Return an alert for the first warning of each kind. A warning starts with the name of its alert."""
+        found: dict[str, Alert] = {}
+        for line in warnings:
+            name, _, text = line.partition(": ")
+            cause = "READER" if name == "RETENTION" else text.partition(" ")[0]
+            found.setdefault(name, Alert(name, self._replica.home.site, self._name, 0, cause, line))
+        return list(found.values())
+
     def waits_ns(self, now: int) -> int:
         """Return how long entries have waited without any being certified.
 
@@ -131,6 +140,7 @@ class Alarms:
     def _stalled(self, view: PartitionView | None, clocks: Mapping[str, int], voters: Voters) -> Alert:
         alive = [voter for voter in voters.voters if voter in clocks]
         silent = ", ".join(voter for voter in voters.voters if voter not in clocks)
+        first = self._replica.window[0]
         if view is None:
             cause = "REDIS"
             why = self._redis_trouble() or "Redis has given no answer"
@@ -146,15 +156,24 @@ class Alarms:
         elif view.lease is None:
             cause = "LEADER"
             why = "no voter can become leader; check the other system alerts"
+        elif len(behind := self._behind(view, alive, first.number)) > len(alive) - voters.quorum:
+            cause = "BEHIND"
+            why = (
+                f"the quorum needs a voter that is running but has not reached that entry; wait for {', '.join(behind)}"
+                f" to catch up{f', or start {silent}' if silent else ''}"
+            )
         else:
             cause = "LOG"
             why = "written blocks cannot be read back from the certified log; check the brokers"
-        first = self._replica.window[0]
         text = (
             f"{counted(len(self._replica.window), 'entry', 'entries')} waiting since index {first.number}: {why} "
             f"({cause})"
         )
         return self._alert("STALLED", cause, text, first.number, first.position)
+
+    def _behind(self, view: PartitionView, alive: list[str], index: int) -> list[str]:
+        """Return the other live voters that have not voted at this index or a later one."""
+        return [voter for voter in alive if voter != self._name and quorum_index(view.rows, (voter,), 1) < index]
 
 
 def _is_split(view: PartitionView, voters: Voters) -> bool:
