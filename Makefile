@@ -7,8 +7,13 @@ READY := $(STAMP) $(FAST)
 INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check
 LOCKED := --require-hashes -r
 RARELY_IMPORTED := site-packages/(faker|mypyc?|pip|setuptools|pygments/lexers|holidays/countries)/
+# A test that hangs for five minutes ends the run with the stack traces of its threads.
+PYTEST_LIMITS := -o faulthandler_timeout=300 -o faulthandler_exit_on_timeout=true --max-worker-restart=0
 
-.PHONY: setup demo test lint promises bench chaos release-check docs dist screenshots gallery clean
+# With this variable, every worker would compile every test file again.
+unexport PYTHONDONTWRITEBYTECODE
+
+.PHONY: setup demo test lint static promises bench release-check docs dist screenshots gallery clean
 
 setup: $(READY)
 
@@ -39,16 +44,17 @@ $(FAST): $(wildcard services/finality-fast/src/*.rs services/finality-fast/Cargo
 demo: $(STAMP)
 	@$(BIN)/finality demo $(if $(JSON),--json "$(JSON)")
 
-# The plan builds the accelerator while the linters run.
-test: $(STAMP)
-	@$(BIN)/python tests/run.py fast
+test: static
+	@$(BIN)/pytest -n auto -m 'not slow and not release' $(PYTEST_LIMITS)
 
-lint: $(READY)
+lint: static
+	@$(BIN)/pytest tests/unit/tidy
+
+static: $(READY)
 	@$(BIN)/ruff check services tests
 	@$(BIN)/ruff format --check services tests
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports
-	@$(BIN)/pytest tests/unit/tidy
 
 promises: $(READY)
 	@PYTHONPATH=tests $(BIN)/python -m promises.run $(if $(SEED),--seed $(SEED)) $(if $(SEEDS),--seeds $(SEEDS)) \
@@ -57,13 +63,9 @@ promises: $(READY)
 bench: $(READY)
 	@$(BIN)/python tests/bench/run.py $(if $(JSON),--json "$(JSON)")
 
-chaos: $(READY)
-	@$(BIN)/python tests/run.py chaos
-
-# `set -f` keeps the shell from expanding a pattern in PARTS.
 release-check: export FINALITY_DATA ?= $(abspath $(wildcard ../shared/data))
 release-check: $(READY)
-	@set -f; $(BIN)/python tests/run.py release $(PARTS) $(if $(AT_ONCE),--at-once $(AT_ONCE)) $(if $(TABLE),--table)
+	@PYTHONPATH=tests $(BIN)/python -m support.runner.release_check $(PARTS) $(if $(TABLE),--table)
 
 docs: $(STAMP)
 	@PYTHONPATH=tests $(BIN)/python -m manual.website build/website

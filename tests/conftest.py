@@ -7,15 +7,7 @@ from hypothesis import settings
 from support.failures import failures
 from support.histories.fuzz import disable_source_constants
 from support.outside_data import outside_data, pytest_collection_modifyitems, pytest_configure, pytest_terminal_summary
-from support.servers.stack_fixture import (
-    broker_pid,
-    kafka,
-    pytest_itemcollected,
-    pytest_runtest_makereport,
-    stack1,
-    stack3,
-)
-from support.timing import pytest_runtest_protocol
+from support.servers.stack_fixture import broker_pid, kafka, pytest_runtest_makereport, stack1, stack3
 
 __all__ = [
     "broker_pid",
@@ -24,9 +16,7 @@ __all__ = [
     "outside_data",
     "pytest_collection_modifyitems",
     "pytest_configure",
-    "pytest_itemcollected",
     "pytest_runtest_makereport",
-    "pytest_runtest_protocol",
     "pytest_terminal_summary",
     "stack1",
     "stack3",

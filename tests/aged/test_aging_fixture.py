@@ -4,10 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+import pytest
+
 from finality.kafka.client.read_to_end import start_offsets
 from support.cases.fault_case import Case
 from support.servers.aging import age, mark
 from support.servers.kafka_case import KafkaCase
+
+pytestmark = pytest.mark.release
 
 
 def test_each_topic_loses_its_old_records_on_its_own_day(case: Callable[..., Case], kafka: KafkaCase) -> None:

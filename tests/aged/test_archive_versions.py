@@ -10,6 +10,8 @@ from support.command import finality
 from support.servers.minio import running_minio
 from unit.features.archive.test_archive_files import Archive
 
+pytestmark = pytest.mark.release
+
 
 def test_delete_markers_and_replacements(tmp_path):
     archive = Archive(tmp_path / "files")

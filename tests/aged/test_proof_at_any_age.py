@@ -36,6 +36,7 @@ from support.servers.aging import DAYS, age, mark
 from support.servers.minio import running_minio
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 DRILL = "title: Over\ngoals: {missed: 0}\nsteps:\n  - {do: takeover}\n"
 
 

@@ -8,8 +8,7 @@ import pytest
 from confluent_kafka import Producer
 
 from finality.kafka.alerts_topic import read_alerts
-from support.released_source import start_released, unpack_source
-from support.runner.release_parts import LAST_RELEASE
+from support.released_source import LAST_RELEASE, start_released, unpack_source
 from support.waiting import until
 
 RELEASE = "7594eb5"

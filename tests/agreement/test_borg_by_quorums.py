@@ -34,7 +34,7 @@ def _is_said(here: Case, work: Workload) -> bool:
 
 @pytest.mark.parametrize(
     ("count", "jobs"),
-    [(3, 1_000), *[pytest.param(count, JOBS, marks=pytest.mark.chaos) for count in (1, 3, 5, 7)]],
+    [(3, 1_000), *[pytest.param(count, JOBS, marks=pytest.mark.release) for count in (1, 3, 5, 7)]],
 )
 def test_every_quorum_size_gives_the_known_borg_outcomes(case: Callable[..., Case], count: int, jobs: int) -> None:
     names = tuple([f"r{number}" for number in range(1, count + 1)])

@@ -39,7 +39,7 @@ def blocks(here: Case) -> list[int]:
     return [record.offset for record in here.records("log", 0) if (KIND, BLOCK) in record.headers]
 
 
-@pytest.mark.parametrize("count", [5, pytest.param(7, marks=pytest.mark.chaos)])
+@pytest.mark.parametrize("count", [5, pytest.param(7, marks=pytest.mark.release)])
 def test_site_survives_minority_loss_and_stalls_without_a_quorum(case: Callable[..., Case], count: int) -> None:
     """Killed at once, each time. The stall is told with its cause, shown by `site status`, and over by itself."""
     names = tuple([f"r{number}" for number in range(1, count + 1)])
@@ -121,7 +121,7 @@ def test_voters_and_fold_version_change_under_load(case: Callable[..., Case]) ->
     here.judge(work)
 
 
-@pytest.mark.parametrize("count", [3, pytest.param(20, marks=pytest.mark.chaos)])
+@pytest.mark.parametrize("count", [3, pytest.param(20, marks=pytest.mark.release)])
 def test_leader_changes_after_a_clean_stop_and_after_a_kill(case: Callable[..., Case], count: int) -> None:
     """Times are printed, and bounded only so far as a busy machine allows."""
     names = ("r1", "r2", "r3")

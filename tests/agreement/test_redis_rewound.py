@@ -30,7 +30,7 @@ def whole(client: redis.Redis) -> list[tuple[bytes, int, bytes]]:
     return found if len(found) == 5 else []
 
 
-@pytest.mark.parametrize("frozen_s", [5.0, pytest.param(30.0, marks=pytest.mark.chaos)])
+@pytest.mark.parametrize("frozen_s", [5.0, pytest.param(30.0, marks=pytest.mark.release)])
 def test_frozen_wiped_or_rewound_redis_quarantines_no_voter(case: Callable[..., Case], frozen_s: float) -> None:
     names = ("r1", "r2", "r3")
     work = Workload(borg_rows(500))

@@ -14,7 +14,7 @@ from pathlib import Path
 from bench.bench_ratios import Ratio, ratio_of
 from bench.bench_rows import Row, Table
 from promises.releases.turns import take_turn, unpack_release
-from support.runner.release_parts import LAST_RELEASE
+from support.released_source import LAST_RELEASE
 from support.tree import ROOT
 
 __all__ = ["verdicts"]

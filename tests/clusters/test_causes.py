@@ -13,6 +13,7 @@ from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.connection_check import greet
 from finality.lab.stack.tcp_ports import HOST
 
+pytestmark = pytest.mark.release
 MAX_S = 30.0  # by its own bound 8; a starved machine adds to that
 
 

@@ -6,6 +6,8 @@ import re
 import time
 from collections.abc import Callable
 
+import pytest
+
 from finality.kafka.client.connection import open_admin
 from finality.redis.version_and_clock import facts_of
 from finality.settings import load_context
@@ -13,6 +15,8 @@ from finality.site.check_servers import check_servers, judge
 from finality.site.open_site import redis_options
 from support.cases.fault_case import Case
 from support.servers.redis_servers import RedisServer, flavours
+
+pytestmark = pytest.mark.release
 
 
 def test_check_reports_only_settings_that_lose_records_or_block_votes(case: Callable[..., Case]) -> None:

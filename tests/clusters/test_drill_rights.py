@@ -17,7 +17,7 @@ from support.cases.workload import Workload, borg_rows
 from support.tree import ROOT
 from support.waiting import until
 
-pytestmark = pytest.mark.chaos
+pytestmark = pytest.mark.release
 SCENARIO = """title: Killed, and back in new topics
 partitions: 2
 rate: 100

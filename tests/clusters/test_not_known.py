@@ -15,6 +15,7 @@ from support.servers.kafka_case import KafkaCase
 from support.servers.proxy import Mode
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 SOURCE = "canonical"
 
 

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from finality.kafka.source_lag import KafkaLagWatch
 from support.servers.kafka_case import KafkaCase, SystemClock, fresh_name
 from support.waiting import until
+
+pytestmark = pytest.mark.release
 
 
 def test_an_open_transaction_holds_log_time_until_it_ends(kafka: KafkaCase) -> None:

@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+import pytest
 from litestar import Litestar
 from litestar.testing import TestClient
 
@@ -30,6 +31,7 @@ from support.systems.ci_stand_ins import JenkinsApi
 from support.waiting import until
 from support.web.raw_servers import RawServer
 
+pytestmark = pytest.mark.release
 PRINCIPALS = {service: f"User:{service.removesuffix('-from')}" for service in services()}
 CONTRACT = """\
 apiVersion: finality.dev/v1alpha1

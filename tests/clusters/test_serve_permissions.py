@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import pytest
+
 from clusters.test_rights import PRINCIPALS, _written
 from finality.kafka.setup.acls import add_missing, grants_of
 from serve.served import OPTIONS, Served
 from support.servers.redis_servers import RedisServer, flavours
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 JOB = "acme/canonical/prod/nightly/7"
 ALWAYS = ("projector", "api", "validator")
 

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+import pytest
+
 from clusters.secured import Secured
 from finality.kafka.setup.acls import Grant, add_missing
 from finality.kafka.setup.permissions import Right, rights_of
 from support.cases.fault_case import Case
 
+pytestmark = pytest.mark.release
 LESS: dict[str, tuple[str, str, Callable[[Right], bool], str]] = {  # user, service, the right that it lacks, words
     "source topics": ("a", "ingest", lambda right: ".raw." in right.name, "READ on topic {}.raw."),
     "writing the log": (

@@ -15,7 +15,7 @@ from finality.features.scaling.keda_server import KedaServer
 from finality.runtime.telemetry.http_endpoints import Address
 from support.tree import ROOT
 
-pytestmark = pytest.mark.chaos  # its module has 200 MB
+pytestmark = pytest.mark.release  # its module has 200 MB
 PROGRAM = Path(__file__).parent / "keda"
 
 

@@ -9,6 +9,8 @@ import pytest
 from support.web.virtual_site import served_virtual_site
 from support.web.visits import visited
 
+pytestmark = pytest.mark.release
+
 
 @pytest.mark.parametrize("name", ["renamed_job", "maintained_job"])
 def test_a_monitor_follows_its_job_in_the_browser(name: str, tmp_path: Path) -> None:

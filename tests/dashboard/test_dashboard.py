@@ -32,6 +32,8 @@ from support.web.dashboard_server import DashboardServer
 from support.web.virtual_site import served_virtual_site
 from support.web.visits import visited
 
+pytestmark = pytest.mark.release
+
 
 @pytest.mark.parametrize(
     "name", ["usual", "empty", "doubtful", "strange", "keyboard", "live", "trouble", "filters", "zones", "wording"]

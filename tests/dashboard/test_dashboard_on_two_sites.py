@@ -18,6 +18,7 @@ from support.command import finality
 from support.waiting import until
 from support.web.visits import visited
 
+pytestmark = pytest.mark.release
 VIOLATED = 1_619 + 1_657  # The trace's violated jobs, and those that were killed after more than their hour.
 MORE = """
 [sites.dr]
@@ -29,7 +30,6 @@ contracts = ["nightly-models"]
 """
 
 
-@pytest.mark.chaos
 def test_every_page_shows_what_the_sites_hold(stack1: Stack, tmp_path: Path) -> None:
     drill = finality("drills", "run", "quick", "--stack", "--out", "reports", folder=tmp_path, seconds=600)
     assert drill.code == 0, drill

@@ -19,7 +19,7 @@ BAD = """<!DOCTYPE html><html><title>Bad</title><body><img src="https://nowhere.
 <p style="width: 2000px">wide</p><script>console.error("said")</script></body></html>"""
 
 
-@pytest.mark.parametrize("names", [USUAL, pytest.param(sorted(REPORTS.keys() - USUAL), marks=pytest.mark.chaos)])
+@pytest.mark.parametrize("names", [USUAL, pytest.param(sorted(REPORTS.keys() - USUAL), marks=pytest.mark.release)])
 def test_drill_page_passes_the_browser_checks(tmp_path: Path, names: list[str]) -> None:
     pages = {name.replace(" ", "-"): page_of(REPORTS[name]) for name in names} | {"bad": BAD}
     for name, text in pages.items():

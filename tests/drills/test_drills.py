@@ -55,7 +55,7 @@ def drilled(folder: Path, *words: object) -> tuple[dict[str, Any], Path]:
 
 
 @pytest.mark.parametrize(
-    "name", [pytest.param(one, marks=() if one == IN_CI else pytest.mark.chaos) for one in shipped()]
+    "name", [pytest.param(one, marks=() if one == IN_CI else pytest.mark.release) for one in shipped()]
 )
 def test_drill_meets_its_goals_and_its_report_verifies_by_public_key(name: str, tmp_path: Path) -> None:
     report, folder = drilled(tmp_path, small(name, tmp_path), "--stack")
@@ -128,7 +128,7 @@ def test_a_drill_leaves_the_real_namespace_alone(sites: Callable[..., SiteCase])
     assert sum(end_offsets(here.kafka, here.site.names.raw("google-borg")).values()) == len(work.rows)
 
 
-@pytest.mark.chaos
+@pytest.mark.release
 def test_the_next_drill_removes_what_a_killed_one_left(sites: Callable[..., SiteCase]) -> None:
     here = sites()
     out = str(here.folder / "drills")
@@ -147,7 +147,7 @@ def test_the_next_drill_removes_what_a_killed_one_left(sites: Callable[..., Site
     assert (topic_names(here.kafka, left), redis_keys(here, left)) == ([], set())
 
 
-@pytest.mark.chaos
+@pytest.mark.release
 @pytest.mark.parametrize("what", ["broker", "redis"])
 def test_a_drill_whose_server_dies_says_so_in_its_report(
     what: str, sites: Callable[..., SiteCase], stack1: Stack, tmp_path: Path

@@ -63,7 +63,7 @@ def the_wrong_name_changes_nothing(here: SiteCase, scenario: Path) -> None:
     assert "primary would be active afterwards, not dr; nothing was changed" in person.output
 
 
-@pytest.mark.chaos
+@pytest.mark.release
 @pytest.mark.parametrize("is_whole", [True, False], ids=["whole", "since a saved state"])
 def test_live_switchover_and_back_gives_a_verifiable_report(
     is_whole: bool, sites: Callable[..., SiteCase], tmp_path: Path

@@ -17,7 +17,7 @@ from support.waiting import until
 
 __all__ = ["engine"]
 
-pytestmark = pytest.mark.chaos
+pytestmark = pytest.mark.release
 VIOLATION = '"job":"acme/canonical/nightly/training/ranking-0309","kind":"outcome",.*"outcome":"VIOLATED"'
 
 

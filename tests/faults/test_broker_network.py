@@ -33,7 +33,7 @@ def proxied(tmp_path: Path) -> Iterator[tuple[Case, BrokerProxy]]:
         here.close()
 
 
-@pytest.mark.parametrize("seconds", [12.0, pytest.param(90.0, marks=pytest.mark.chaos)])
+@pytest.mark.parametrize("seconds", [12.0, pytest.param(90.0, marks=pytest.mark.release)])
 def test_delayed_and_dropped_broker_responses_lose_and_duplicate_nothing(
     proxied: tuple[Case, BrokerProxy], seconds: float
 ) -> None:

@@ -37,7 +37,7 @@ def whole(stack3: Stack, tmp_path: Path) -> Iterator[Case]:
         yield here
 
 
-@pytest.mark.parametrize("rounds", [1, pytest.param(5, marks=pytest.mark.chaos)])
+@pytest.mark.parametrize("rounds", [1, pytest.param(5, marks=pytest.mark.release)])
 def test_each_broker_dies_in_turn_and_nothing_is_lost(whole: Case, stack3: Stack, rounds: int) -> None:
     here = whole
     work = Workload(borg_rows(1_000 * rounds))
@@ -83,7 +83,7 @@ def test_each_broker_dies_in_turn_and_nothing_is_lost(whole: Case, stack3: Stack
     print(f"ignored {dict(verdict.ignored)}, dropped {dict(verdict.dropped)}")
 
 
-@pytest.mark.parametrize("seconds", [12.0, pytest.param(90.0, marks=pytest.mark.chaos)])
+@pytest.mark.parametrize("seconds", [12.0, pytest.param(90.0, marks=pytest.mark.release)])
 def test_too_few_in_sync_replicas_only_delay_outcomes(whole: Case, stack3: Stack, seconds: float) -> None:
     """Log and plain topics ask for three replicas, and two are there: nothing is taken until the third one is back."""
     here = whole

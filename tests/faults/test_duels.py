@@ -40,7 +40,7 @@ def test_two_processes_of_one_replica_write_one_log(case: Callable[..., Case]) -
     assert set(verdict.writers) >= {"twin-1", "twin-2"}
 
 
-@pytest.mark.parametrize("seconds", [20.0, pytest.param(120.0, marks=pytest.mark.chaos)])
+@pytest.mark.parametrize("seconds", [20.0, pytest.param(120.0, marks=pytest.mark.release)])
 def test_four_that_fight_for_leadership_write_one_log(case: Callable[..., Case], stack1: Stack, seconds: float) -> None:
     work = Workload(borg_rows(int(30 * seconds)))
     here = case()

@@ -18,7 +18,7 @@ VOTERS = ("r1", "r2", "r3")
 
 
 @pytest.mark.parametrize(
-    ("seed", "seconds"), [(1, 12.0), pytest.param(2, 90.0, marks=pytest.mark.chaos)], ids=["short", "long"]
+    ("seed", "seconds"), [(1, 12.0), pytest.param(2, 90.0, marks=pytest.mark.release)], ids=["short", "long"]
 )
 def test_a_bad_network_to_redis_is_survived(
     case: Callable[..., Case], stack1: Stack, seed: int, seconds: float

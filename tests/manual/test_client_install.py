@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from manual.pages import blocks, copy_source, user_shell
+
+pytestmark = pytest.mark.release
 
 
 def test_the_client_can_be_installed_with_one_dependency(tmp_path):

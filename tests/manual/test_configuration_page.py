@@ -5,9 +5,13 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+import pytest
+
 from finality.lab.stack import Stack
 from support.command import finality
 from support.configuration_page import EXAMPLE
+
+pytestmark = pytest.mark.release
 
 
 def test_the_example_starts(stack1: Stack, tmp_path: Path) -> None:

@@ -20,6 +20,7 @@ from support.tree import ROOT
 from support.waiting import until
 from support.web.alert_receivers import SECRET, WebhookServer
 
+pytestmark = pytest.mark.release
 NOT_HOW_TO = {"internals/TESTING.md", "internals/CONTRIBUTING.md", "reference/EVIDENCE.md", "README.md"}
 RUN_WHOLE = {
     "DEMO.md": "unit/cli/test_readme.py",

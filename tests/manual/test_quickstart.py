@@ -7,6 +7,8 @@ import shlex
 import time
 from contextlib import closing
 
+import pytest
+
 from finality.core.contracts.read_yaml import load_contract
 from finality.lab.stack.tcp_ports import choose_ports
 from manual.pages import Quickstart, user_shell
@@ -14,6 +16,8 @@ from serve.served import request
 from support.readme import CONTRACT, SERVE, block_with, checkout, cron_command
 from support.waiting import until
 from support.web.slack_api import TOKEN, SlackApiServer
+
+pytestmark = pytest.mark.release
 
 
 def test_the_quickstart_prints_what_the_page_shows(tmp_path):

@@ -17,6 +17,7 @@ from support.command import CommandResult, faults_of, finality
 from support.readme import block_with, checkout
 from support.shell import TIMEOUT_S, Shell
 
+pytestmark = pytest.mark.release
 LINES = block_with("stack up").lines
 KEY = "acme/canonical/nightly/training/ranking-0309"
 TABLE = truth_of_table(packaged("models.expected.tsv").read_text("utf-8"))

@@ -21,6 +21,7 @@ from support.servers.environments import clean_variables
 from support.tree import ROOT
 from support.web.raw_servers import RawServer, response
 
+pytestmark = pytest.mark.release
 PAGE = "internals/CONTRIBUTING.md"
 TEXT = (DOCS / PAGE).read_text("utf-8")
 NEW_FILE = re.compile(r"Create `(\w+\.py)` in `([\w/]+)`.*?^```python\n(.*?)^```$", re.M | re.S)

@@ -5,9 +5,13 @@ import os
 import subprocess
 import sys
 
+import pytest
+
 from manual.timelines.story import load_stories
 from manual.timelines.tables import COMMAND, TIMELINE, pages_with_timelines, with_timelines
 from support.tree import ROOT, name_of
+
+pytestmark = pytest.mark.release
 
 
 def test_each_story_is_shown_once():

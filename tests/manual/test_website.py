@@ -21,6 +21,7 @@ from support.servers.environments import clean_variables, programs_of
 from support.tree import ROOT
 from support.web.chromium import chromium
 
+pytestmark = pytest.mark.release
 PAGES = [ROOT / "README.md", *sorted(ROOT.glob("docs/**/*.md"))]
 FAULT = "LOG_SHRUNK"
 

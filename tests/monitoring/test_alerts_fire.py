@@ -19,6 +19,7 @@ from support.cases.workload import Workload, borg_rows
 from support.servers.prometheus import Prometheus
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 NAMES = ("r1", "r2", "r3", "r4", "r5")
 TIMEOUT_S = 180
 

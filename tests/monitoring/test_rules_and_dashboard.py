@@ -13,6 +13,7 @@ from finality.core.metrics import METRIC_DEFINITIONS
 from support.servers.prometheus import RULES, tool
 from support.tree import ROOT
 
+pytestmark = pytest.mark.release
 DASHBOARD = ROOT / "deploy" / "monitoring" / "dashboard.json"
 PROBLEMS = (ROOT / "docs" / "PROBLEMS.md").read_text()
 

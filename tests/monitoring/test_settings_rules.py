@@ -3,7 +3,11 @@
 import json
 import subprocess
 
+import pytest
+
 from support.servers.prometheus import RULES, tool
+
+pytestmark = pytest.mark.release
 
 
 def test_drift_fires_only_for_different_fingerprints_of_one_section_at_one_site(tmp_path):

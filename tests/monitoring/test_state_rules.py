@@ -3,9 +3,12 @@
 import json
 import subprocess
 
+import pytest
+
 from finality.core.metrics import METRIC_DEFINITIONS
 from support.servers.prometheus import RULES, tool
 
+pytestmark = pytest.mark.release
 RISING = "0x9 1x80"
 FALLING = "1x9 0x80"
 COUNTING = "0x9 1+1x80"

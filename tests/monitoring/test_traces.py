@@ -18,6 +18,7 @@ from finality.testing import running_finality
 from support.cases.workload import SOURCE, borg_rows
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 TRACE = "4bf92f3577b34da6a3ce929d0e0e4736"
 SPAN = "00f067aa0ba902b7"
 

@@ -21,7 +21,7 @@ from support.waiting import until
 
 __all__ = ["serve"]
 
-pytestmark = pytest.mark.chaos
+pytestmark = pytest.mark.release
 DAGS = Path(__file__).parent / "acting"
 ACTIONS = {
     "nightly": {"clear": {"tasks": ["load"]}},

@@ -19,6 +19,7 @@ from support.servers.airflow_home import TIMEOUT_S, AirflowHome
 from support.tree import ROOT
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 DAGS = Path(__file__).parent / "waiting"
 CONTRACT = {
     "apiVersion": "finality.dev/v1alpha1",
@@ -117,7 +118,6 @@ def test_sensor_passes_only_tasks_that_met_their_contract(airflow: Airflow) -> N
     held(airflow)
 
 
-@pytest.mark.chaos
 def test_the_sensor_waits_in_a_triggerer_that_may_be_killed(airflow: Airflow) -> None:
     triggerer = airflow.serve()
     until(lambda: len(airflow.dags()) == 2, "the DAGs", timeout_s=TIMEOUT_S)

@@ -26,6 +26,7 @@ from support.records.truth_tables import ending_of
 from support.servers.environments import clean_variables, programs_of
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 HERE = Path(__file__).parent
 TIMEOUT_S = 600.0
 AIRFLOW = 'export AIRFLOW_HOME="$PWD"; airflow db migrate && exec airflow dags test night'

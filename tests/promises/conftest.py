@@ -1,60 +1,25 @@
-"""The days and stories that the tests play. They are played once, and several test files read the results."""
+"""The fixture that plays days and stories. Each is played once, and several test files read its result."""
 
-from pathlib import Path
+import json
+import subprocess
+import sys
+from functools import cache
 
 import pytest
 
-from promises.processes import play
-
-FIRST_SEEDS = 5
-# In seed 12, a run reports its ending after its slot was missed. In seed 53, a run starts during an outage and hangs.
-# In the last three, an upstream run hangs through an outage, a dependant's wait for evidence ends in an outage, and a
-# failover loses the job of a missed slot.
-# The seeds from 770,000 have a rerun that fails late, a root that is cancelled in a gap, and a miss during a failover.
-# In seed 500,043, the new site has not yet certified its first entry when its validator completes a failover.
-# In 500,085, a failover loses the reports of a rerun. In 500,093, the rerun of an overdue run fails after a recovery.
-REGRESSION_DAYS = (
-    12,
-    53,
-    770_016,
-    770_018,
-    770_034,
-    500_043,
-    500_085,
-    500_093,
-    100_000_040,
-    100_000_125,
-    100_000_176,
-    101_000_018,  # A cancelled run gets its root only with a later entry.
-    101_000_030,  # A failover loses an ending and its alert.
-    101_000_161,  # A late ending belongs to a slot that a failover has left unjudged.
-    101_000_177,  # A run fails after a failover has lost its start and its expiry.
-    101_000_190,  # A run that is reported after its slot was missed cannot be judged.
-    101_000_218,  # An upstream run that was silent since a gap ends between the outcomes of its dependants.
-    101_000_262,  # A slot is missed because of an upstream run whose failure was lost.
-    *(101_000_067, 101_000_078, 101_000_098, 101_000_100),  # The judge can misread these outages and failovers.
-    101_000_330,  # a failover loses a failure and the request for its rerun, which fails too
-    101_000_396,  # the root cause is upstream of a series that has never run
-    101_000_432,  # a make-up run succeeds after the late run of its slot has failed
-    101_000_469,  # an upstream miss joins an alert that has had five updates
-    102_000_016,  # a silenced slot joins a notice that was sent
-)
-SAVED = Path(__file__).with_name("saved")
+from promises.processes import variables
 
 
 @pytest.fixture(scope="session")
-def days(tmp_path_factory):
-    return play(tmp_path_factory.mktemp("days"), "--only", "days", "--seeds", FIRST_SEEDS)
+def player():
+    """A function that returns the result of a case, as `promises.case_server` names it."""
+    command = [sys.executable, "-m", "promises.case_server"]
+    with subprocess.Popen(command, env=variables(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as server:
 
+        @cache
+        def play(case):
+            print(case, file=server.stdin, flush=True)
+            return json.loads(server.stdout.readline())
 
-@pytest.fixture(scope="session")
-def stories(tmp_path_factory):
-    return play(tmp_path_factory.mktemp("stories"), "--only", "stories", "--seeds", FIRST_SEEDS)
-
-
-@pytest.fixture(scope="session")
-def regressions(tmp_path_factory):
-    """The results of the days and saved stories that exposed rare bugs."""
-    folder = tmp_path_factory.mktemp("regressions")
-    results = play(folder, "--only", "days", "--seed", *REGRESSION_DAYS)
-    return results + play(folder, "--story", *sorted(SAVED.glob("*.json")))
+        yield play
+        server.kill()

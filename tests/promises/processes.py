@@ -9,10 +9,18 @@ import sys
 from support.tree import ROOT
 
 
-def python(*arguments):
+def variables():
     paths = filter(None, (str(ROOT / "tests"), os.environ.get("PYTHONPATH")))
-    variables = os.environ | {"PYTHONPATH": os.pathsep.join(paths), "PYTHONHASHSEED": "0"}
-    return subprocess.run([sys.executable, *map(str, arguments)], env=variables, capture_output=True, check=False)
+    return os.environ | {"PYTHONPATH": os.pathsep.join(paths), "PYTHONHASHSEED": "0"}
+
+
+def python(*arguments):
+    return subprocess.run([sys.executable, *map(str, arguments)], env=variables(), capture_output=True, check=False)
+
+
+def assert_no_violations(*results):
+    stories = [one["story"] for result in results for one in result["violations"]]
+    assert not stories, "\n\n".join(stories)
 
 
 def play(folder, *arguments):

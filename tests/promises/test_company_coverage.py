@@ -9,14 +9,19 @@ import pytest
 from finality.core.event import PHASES
 from finality.options import ReceiverOptions
 from promises import coverage_exclusions
+from promises.fixed_cases import REGRESSION_DAYS, SAVED_STORIES, SEEDS
+from promises.run import stories_of
 from promises.stories.player import STEPS
 from support.tree import ROOT
 
+pytestmark = pytest.mark.release
+
 
 @pytest.fixture(scope="module")
-def used(days, stories, regressions):
+def used(player):
     """The features that the company used. A step that was generated but did not apply does not count."""
-    results = [result["used"] for result in (*days, *stories, *regressions)]
+    stories = [story.seed for seed in SEEDS for story in stories_of(seed)]
+    results = [player(case)["used"] for case in (*SEEDS, *stories, *REGRESSION_DAYS, *SAVED_STORIES)]
     return {name: {item for result in results for item in result[name]} for name in results[0]}
 
 

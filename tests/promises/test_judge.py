@@ -357,6 +357,7 @@ def test_judge_detects_tampered_observations(calm_day, tamper, promise, symptom)
     assert (promise, symptom) in {(one.promise, one.symptom) for one in Judge(*day).violations()}
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("bug", "symptom", "seed"),
     [

@@ -1,36 +1,41 @@
 """Days and stories in virtual time: no promise is broken, with faults or without."""
 
+import pytest
+
+from promises.fixed_cases import SEEDS
 from promises.model import iso
 from promises.plan import draw_company
-from promises.processes import play, python
+from promises.processes import assert_no_violations, play, python
+from promises.run import stories_of
 from support.tree import ROOT, imports, tree_of
 
-
-def violations(results):
-    return [one["story"] for result in results for one in result["violations"]]
+EACH_SEED = [SEEDS[0], *(pytest.param(seed, marks=pytest.mark.release) for seed in SEEDS[1:])]
 
 
 def without_times(results):
     return [{name: value for name, value in result.items() if name != "cpu_s"} for result in results]
 
 
-def test_days_have_no_violations(days):
-    assert not violations(days), "\n\n".join(violations(days))
+@pytest.mark.parametrize("seed", EACH_SEED)
+def test_days_have_no_violations(player, seed):
+    assert_no_violations(player(seed))
 
 
-def test_stories_have_no_violations(stories):
-    assert not violations(stories), "\n\n".join(violations(stories))
+@pytest.mark.parametrize("seed", EACH_SEED)
+def test_stories_have_no_violations(player, seed):
+    assert_no_violations(*(player(story.seed) for story in stories_of(seed)))
 
 
+@pytest.mark.release
 def test_calm_stories_have_no_violations(tmp_path):
     results = play(tmp_path, "--profile", "calm", "--story", *(f"1.{number}" for number in range(1, 11)))
     assert sum(result["misses"] for result in results) > 25
-    assert [violation["story"] for result in results for violation in result["violations"]] == []
+    assert_no_violations(*results)
 
 
-def test_seed_is_deterministic(days, stories, tmp_path):
-    assert without_times(play(tmp_path, "--only", "days", "--seed", 2)) == without_times([days[1]])
-    assert without_times(play(tmp_path, "--story", "1.2")) == without_times([stories[1]])
+def test_seed_is_deterministic(player, tmp_path):
+    assert without_times(play(tmp_path, "--only", "days", "--seed", 1)) == without_times([player(1)])
+    assert without_times(play(tmp_path, "--story", "1.2")) == without_times([player("1.2")])
 
 
 def test_past_month_report_keeps_first_outcomes_and_rejects_forgeries():

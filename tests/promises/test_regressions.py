@@ -1,6 +1,17 @@
 """The days and stories that once exposed a bug have no violations."""
 
+import pytest
 
-def test_regression_cases_have_no_violations(regressions):
-    found = [one["story"] for result in regressions for one in result["violations"]]
-    assert not found, "\n\n".join(found)
+from promises.fixed_cases import REGRESSION_DAYS, SAVED_STORIES
+from promises.processes import assert_no_violations
+
+
+@pytest.mark.parametrize("story", SAVED_STORIES, ids=lambda path: path.stem)
+def test_saved_story_has_no_violations(player, story):
+    assert_no_violations(player(story))
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("seed", REGRESSION_DAYS)
+def test_regression_day_has_no_violations(player, seed):
+    assert_no_violations(player(seed))

@@ -1,7 +1,7 @@
 """The previous release and the current code can each continue with the other's alerts and job index."""
 
 from promises.releases.turns import take_turn, unpack_release
-from support.runner.release_parts import LAST_RELEASE
+from support.released_source import LAST_RELEASE
 
 
 def test_an_upgrade_opens_no_alert_and_a_rollback_loses_no_run(tmp_path):

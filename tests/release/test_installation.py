@@ -21,7 +21,6 @@ from support.servers.environments import conda_programs
 from support.shell import Shell
 from support.tree import PACKAGE, ROOT, files
 
-pytestmark = pytest.mark.chaos
 WAYS = {  # the page, and the heading above its installation commands
     "files": ("operate/INSTALL.md", "Steps"),
     "git": ("operate/INSTALL.md", "Install from git"),

@@ -17,7 +17,6 @@ from packaging.version import Version
 from support.servers.environments import LOCKS, STRICT, install
 from support.tree import PACKAGE, ROOT
 
-pytestmark = pytest.mark.chaos
 # Below tests/unit. Only tests with servers use the dependencies that have none here, so those are only imported.
 TESTS = {
     "apprise": ["features/alerts/test_apprise.py"],
@@ -120,6 +119,6 @@ def test_the_modules_can_be_imported(python):
 def test_the_quick_tests_pass(python):
     files = sorted({f"tests/unit/{file}" for files in TESTS.values() for file in files})
     variables = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST", "FINALITY_TEST"))}
-    command = [python, "-m", "pytest", "-m", "not slow and not chaos", "-p", "no:cacheprovider", "--tb=short", *files]
+    command = [python, "-m", "pytest", "-m", "not slow and not release", "-p", "no:cacheprovider", "--tb=short", *files]
     done = subprocess.run(command, cwd=ROOT, env=variables, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout[-10_000:] + done.stderr[-2_000:]

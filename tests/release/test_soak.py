@@ -14,8 +14,6 @@ from itertools import chain, cycle
 from math import ceil
 from random import Random
 
-import pytest
-
 from promises.day import Day
 from promises.judge import Judge
 from promises.model import Fault
@@ -28,7 +26,6 @@ from serve.conftest import serve
 from support.tree import ROOT
 
 __all__ = ["serve"]
-pytestmark = pytest.mark.chaos
 
 RECURRING = ("switchover", "second-validator", "receiver-503", "pause", "lost-response", "redis", "source", "kafka")
 EVERY_S = 35

@@ -11,6 +11,7 @@ from serve.command_cases import QUERIES, SEQUENCE, cases_in
 from support.cases.running import finality as start
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 AUDITED = {  # the kinds of changes that the commands of SEQUENCE make
     *("contract", "source", "rollout", "quarantine", "job-closing", "setting", "rerun", "approval", "pause"),
     *("silence", "acknowledgement", "alert-closing", "redaction", "excuse", "series", "summary", "token"),

@@ -7,11 +7,14 @@ import sqlite3
 import time
 from contextlib import closing
 
+import pytest
+
 from serve.served import write_config
 from support.command import finality
 from support.waiting import until
 from support.web.alert_receivers import SECRET, WebhookServer
 
+pytestmark = pytest.mark.release
 PREFIX = "default/canonical/prod/run/"
 
 

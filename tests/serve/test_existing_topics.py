@@ -6,11 +6,15 @@ import json
 import time
 from datetime import UTC, datetime
 
+import pytest
+
 from finality.kafka.client.read_to_end import end_offsets
 from serve.own_topics import all_jobs, apply_source, command, records_of, write_source
 from serve.served import request, write_config
 from support.servers.kafka_case import fresh_name
 from support.waiting import until
+
+pytestmark = pytest.mark.release
 
 
 def send(kafka, topic, first, count, **changes):

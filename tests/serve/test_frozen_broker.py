@@ -1,7 +1,10 @@
 """The queries that someone on call needs still answer through the API while the broker or Redis is frozen."""
 
+import pytest
+
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 WARNING = "warning: the API cannot refresh its data"
 
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 import time
 
+import pytest
+
 from finality.core.event import encode_event
 from finality.lab.example_jobs import recurring_events
 from serve.served import request, write_config
@@ -12,6 +14,7 @@ from support.command import finality
 from support.waiting import until
 from support.web.alert_receivers import SECRET, WebhookServer
 
+pytestmark = pytest.mark.release
 HOUR = 3_600 * 10**9
 
 

@@ -1,9 +1,12 @@
 """A new local site keeps the output of a failed command, and `finality jobs logs` prints it."""
 
+import pytest
+
 from serve.local_site import local_site
 from support.command import finality
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 SCRIPT = "echo WARNING: password=hunter2 is old >&2; seq 100000 >&2; echo ERROR: login failed >&2; exit 3"
 
 

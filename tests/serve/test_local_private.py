@@ -15,10 +15,10 @@ from finality.lab.stack.tcp_ports import choose_ports, is_free
 from serve.local_site import home_of, local_site, sign_in
 from serve.served import request
 from support.command import finality
-from support.released_source import unpack_source
-from support.runner.release_parts import LAST_RELEASE
+from support.released_source import LAST_RELEASE, unpack_source
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 BEFORE = "acme/canonical/prod/nightly/1"
 AFTER = "acme/canonical/prod/nightly/2"
 # Version 0 of the requests Metadata and DescribeCluster, with a header that has no client ID.

@@ -5,6 +5,8 @@ from __future__ import annotations
 import signal
 import time
 
+import pytest
+
 from finality.lab.stack.server_process import ServerProcess, recorded
 from serve.served import OPTIONS, Served, request
 from support.cases.running import Running
@@ -13,6 +15,7 @@ from support.forking.product import COMMAND
 from support.servers.environments import clean_variables
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 BEFORE = "acme/canonical/prod/nightly/1"
 AFTER = "acme/canonical/prod/nightly/2"
 

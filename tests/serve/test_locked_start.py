@@ -9,6 +9,7 @@ from serve.served import OPTIONS, Served, request, write_config
 from support.cases.running import finality
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 EXTERNAL = ("--listen", "127.0.0.2:0")  # The API treats every address except 127.0.0.1 and ::1 as external.
 
 

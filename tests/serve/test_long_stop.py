@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections import Counter
 
+import pytest
 from confluent_kafka import Producer
 
 from finality.core.results.output_record import index_of
@@ -17,6 +18,7 @@ from support.command import finality
 from support.servers.aging import age
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 JOB = "acme/canonical/prod/nightly/"
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from finality.kafka.client.read_to_end import read_to_end
 from finality.settings import load_context
 from finality.site.jobs import latest_entries
@@ -9,6 +11,7 @@ from finality.site.open_site import open_site
 from serve.served import write_config
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 OFF = "[outputs]\ndeltas = false\noutcomes = false\njob_table = false\n"
 JOBS = [f"acme/canonical/prod/run/{number}" for number in range(3)]
 

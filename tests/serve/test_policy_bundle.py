@@ -6,11 +6,14 @@ import subprocess
 import tarfile
 from urllib.request import urlopen
 
+import pytest
+
 from serve.served import write_config
 from support.across_runs.dependent_runs import document
 from support.command import finality
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 POLICY = """apiVersion: finality.dev/v1alpha1
 kind: Policy
 metadata: {name: spot}

@@ -4,6 +4,7 @@ import sys
 from urllib.request import urlopen
 
 import grpc
+import pytest
 
 from finality.api.stream.server import SERVICE, message
 from serve.own_topics import command
@@ -11,6 +12,7 @@ from serve.served import request, write_config
 from serve.team_site import document
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 HIDDEN, SHOWN = (f"acme/canonical/prod/run/{name}" for name in ("hidden", "shown"))
 
 

@@ -3,10 +3,13 @@
 import json
 import time
 
+import pytest
+
 from serve.own_topics import command
 from serve.served import request, write_config
 from support.command import finality
 
+pytestmark = pytest.mark.release
 CONTRACT = """\
 apiVersion: finality.dev/v1alpha1
 kind: StatefulJob

@@ -1,11 +1,14 @@
 """A restore refuses an archive with a deleted file, and restores the rest once the operator accepts the loss."""
 
+import pytest
+
 from finality.features.archive.bucket import BucketStore
 from serve.own_topics import command
 from serve.served import write_config
 from support.command import finality
 from support.servers.minio import running_minio
 
+pytestmark = pytest.mark.release
 EARLY, LATE = (f"acme/canonical/prod/run/{name}" for name in ("early", "late"))
 SETTINGS = ("location", "endpoint", "region", "access_key_id", "secret_access_key")
 

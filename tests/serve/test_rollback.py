@@ -6,8 +6,7 @@ from contextlib import closing
 
 from serve.served import write_config
 from serve.test_series_at_a_site import Team
-from support.released_source import unpack_source
-from support.runner.release_parts import LAST_RELEASE
+from support.released_source import LAST_RELEASE, unpack_source
 from support.waiting import until
 from support.web.alert_receivers import SECRET, WebhookServer
 

@@ -4,11 +4,15 @@ import json
 import time
 from contextlib import closing
 
+import pytest
+
 from serve.served import request, write_config
 from support.across_runs.dependent_runs import document
 from support.command import finality
 from support.waiting import until
 from support.web.alert_receivers import SECRET, WebhookServer
+
+pytestmark = pytest.mark.release
 
 
 class Team:

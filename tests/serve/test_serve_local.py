@@ -18,6 +18,7 @@ from support.cases.running import Running
 from support.servers.environments import LOCKS, STRICT, clean_variables, install
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 JOB = "acme/canonical/prod/nightly/7"
 
 

@@ -14,6 +14,7 @@ from support.command import finality
 from support.servers.aging import age, mark
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 JOB = "acme/canonical/prod/nightly/"
 ALWAYS = ("projector", "api", "validator")
 STANDBY = ("copier", "standby", *ALWAYS)

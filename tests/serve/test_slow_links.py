@@ -16,6 +16,7 @@ from support.servers.proxy import LatencyProxy
 from support.servers.stack_fixture import FEW_THREADS
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 JOB = "acme/canonical/prod/run/1"
 
 

@@ -19,6 +19,7 @@ from support.tree import ROOT
 from support.waiting import until
 from support.web.alert_receivers import SECRET, WebhookServer
 
+pytestmark = pytest.mark.release
 COMPONENTS = ("ingest", "reconciler", "projector", "api", "validator", "executor")
 STATUS = json.loads((ROOT / "schemas" / "cli" / "site-status.json").read_text())
 

@@ -17,6 +17,7 @@ from support.servers.faulty_link import OBSERVER, FaultKind, LinkFault, linked_s
 from support.servers.kafka_case import fresh_name
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 STUCK = (sys.executable, str(Path(__file__).with_name("stuck_clients.py")))
 
 

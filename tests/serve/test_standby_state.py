@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 import time
 
+import pytest
+
 from finality.core.interfaces import ActiveSite
 from finality.features.actions.request_store import pause_of
 from finality.features.topics.apply import read_catalog
@@ -18,6 +20,7 @@ from serve.served import request, write_config
 from support.servers.kafka_case import KafkaCase, fresh_name
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 CONTRACT = """\
 apiVersion: finality.dev/v1alpha1
 kind: StatefulJob

@@ -5,9 +5,13 @@ from __future__ import annotations
 import shlex
 import socket
 
+import pytest
+
 from serve.closed_network import only_port
 from support.command import finality
 from support.waiting import until
+
+pytestmark = pytest.mark.release
 
 
 def test_a_teams_day_needs_only_a_url_and_a_token(teams, stack1):

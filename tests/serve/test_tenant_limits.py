@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import time
 
+import pytest
 from confluent_kafka import Producer
 
 from finality.kafka.client.read_to_end import end_offsets
@@ -17,6 +18,8 @@ from serve.served import request, write_config
 from support.command import finality
 from support.servers.aging import age
 from support.waiting import until
+
+pytestmark = pytest.mark.release
 
 
 def test_no_event_over_a_limit_is_lost(serve, stack1, tmp_path):

@@ -17,6 +17,7 @@ from systems.kubernetes.test_applied_resources import SPEC, contracts, has_statu
 from systems.kubernetes.test_watched_jobs import cron_job
 from systems.kubernetes.watched_site import SITE, config_for, create_job, events_of, shows
 
+pytestmark = pytest.mark.release
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 KINDS = {
     "Workflow": "argoproj.io/v1alpha1/workflows",

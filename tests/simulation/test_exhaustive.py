@@ -50,7 +50,7 @@ def test_publication_and_leader_change_are_safe_by_acceptance_alone(world: World
     assert found.states > 4_000
 
 
-@pytest.mark.chaos
+@pytest.mark.release
 @pytest.mark.parametrize(
     "world",
     [
@@ -97,7 +97,7 @@ def test_a_takeover_at_any_moment_leaves_one_history_up_to_the_fork(planned: boo
     assert found.states > 40_000
 
 
-@pytest.mark.chaos
+@pytest.mark.release
 def test_failover_is_safe_with_competing_leaders_at_the_second_site() -> None:
     found = explore(Sites(elections=2), TwoSites().moves)
     assert found.violation == "", "\n".join(found.trace)
@@ -128,7 +128,7 @@ def test_output_topic_readers_see_each_record_once_in_order() -> None:
     assert found.states > 5_000
 
 
-@pytest.mark.chaos
+@pytest.mark.release
 def test_output_topic_readers_see_each_record_once_in_a_larger_model() -> None:
     assert not explore(Target(begins=5, repeats=2), Sinks().moves).violation
 

@@ -29,7 +29,9 @@ def test_the_page_has_a_line_for_each_rule() -> None:
 
 QUICK = (("met contracts", 1), ("70 % CPU", 1))
 DAYS = [
-    pytest.param(name, day, marks=() if (name, day) in QUICK else pytest.mark.chaos) for name in RULES for day in (0, 1)
+    pytest.param(name, day, marks=() if (name, day) in QUICK else pytest.mark.release)
+    for name in RULES
+    for day in (0, 1)
 ]
 
 

@@ -18,6 +18,7 @@ from simulation.mutants import AGEING, CORPUS, MUTANTS, Mutant, hunt
 from support.command import faults_of, finality
 
 SEEDS = 200
+SEEDS_IN_CI = 40
 QUICK = (  # caught by one of the first few seeds
     "repeats are taken again",
     "offsets are committed before the flush",
@@ -42,6 +43,11 @@ def run_all(cases: list[Case]) -> Summary:
     return summary
 
 
+def test_first_seeds_pass() -> None:
+    run_all([Case(seed) for seed in range(SEEDS_IN_CI)])
+
+
+@pytest.mark.release
 def test_all_seeds_pass_and_cover_every_step_and_fault() -> None:
     summary = run_all([Case(seed) for seed in range(SEEDS)])
     assert summary.missed == []
@@ -109,7 +115,7 @@ def test_selected_mutants_are_detected(name: str) -> None:
     assert hunt(mutant, 200, processes=1).seed >= 0  # A second process would run seeds that are not needed.
 
 
-@pytest.mark.chaos
+@pytest.mark.release
 @pytest.mark.parametrize("mutant", MUTANTS, ids=lambda mutant: mutant.name)
 def test_every_mutant_is_detected(mutant: Mutant) -> None:
     assert hunt(mutant).seed >= 0

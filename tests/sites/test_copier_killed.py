@@ -54,7 +54,7 @@ def test_resumed_copier_beside_another_leaves_the_copy_correct(sites: Callable[.
     print(f"copies that lie there twice: {repeats}")
 
 
-@pytest.mark.parametrize("away_s", [5.0, pytest.param(60.0, marks=pytest.mark.chaos)])
+@pytest.mark.parametrize("away_s", [5.0, pytest.param(60.0, marks=pytest.mark.release)])
 @pytest.mark.parametrize("site", ["primary", "dr"])
 def test_copier_survives_an_outage_of_either_cluster(
     sites: Callable[..., SiteCase], stack1: Stack, site: str, away_s: float
@@ -80,7 +80,7 @@ def test_copier_survives_an_outage_of_either_cluster(
     print(f"{site} away for {away_s:g} s: copies that lie there twice {here.await_copy()}")
 
 
-@pytest.mark.chaos
+@pytest.mark.release
 def test_copier_survives_the_loss_of_each_source_broker(large_sites: Callable[..., SiteCase], stack3: Stack) -> None:
     here = large_sites()
     work = Workload(borg_rows(400))

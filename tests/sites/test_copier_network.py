@@ -25,7 +25,7 @@ def far(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Stack, Broke
             yield stack, proxy
 
 
-@pytest.mark.parametrize("seconds", [15.0, pytest.param(90.0, marks=pytest.mark.chaos)])
+@pytest.mark.parametrize("seconds", [15.0, pytest.param(90.0, marks=pytest.mark.release)])
 @pytest.mark.parametrize("delay_s", [DROPPED, 3.0], ids=["dropped", "late"])
 def test_records_with_lost_acknowledgements_count_once(
     far: tuple[Stack, BrokerProxy], tmp_path: Path, delay_s: float, seconds: float

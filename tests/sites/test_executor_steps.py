@@ -19,7 +19,7 @@ from support.command import finality
 from support.waiting import until
 from support.web.order_target import ActionTarget
 
-pytestmark = pytest.mark.chaos
+pytestmark = pytest.mark.release
 HEAD = "apiVersion: finality.dev/v1alpha1\nkind: {kind}\nmetadata: {{name: rerun, tenant: acme}}\nspec:\n  "
 RULE = "settle: none\n  compensations: [{on: VIOLATED, action: rerun, backoff: 0s, expires: 30m}]\n"
 FAILED = {"job": "acme/canonical/nightly/load/1", "phase": "FAILED", "attempt": 1}

@@ -14,7 +14,7 @@ from support.servers.mirror_maker import mirror_maker
 from support.waiting import until
 
 
-@pytest.mark.chaos
+@pytest.mark.release
 def test_copy_made_by_mirror_maker_verifies(sites: Callable[..., SiteCase]) -> None:
     here = sites(fed_by="mirror")
     work = Workload(borg_rows(300))

@@ -102,7 +102,7 @@ def test_empty_site_is_seeded_from_the_verified_state_of_the_other(sites: Callab
     assert "DIGEST_DIFFERS" in refused.output
 
 
-@pytest.mark.parametrize("step", ["seed.log:1", pytest.param("seed.state:2", marks=pytest.mark.chaos)])
+@pytest.mark.parametrize("step", ["seed.log:1", pytest.param("seed.state:2", marks=pytest.mark.release)])
 def test_interrupted_seeding_restarts(sites: Callable[..., SiteCase], step: str) -> None:
     here = sites(digest_every=50)
     work = Workload(borg_rows(400))

@@ -15,7 +15,7 @@ from support.cases.workload import Load, Workload, borg_rows
 from support.command import finality
 from support.waiting import until
 
-pytestmark = pytest.mark.chaos
+pytestmark = pytest.mark.release
 TIMES = 20
 PARTITIONS = 8
 

@@ -49,7 +49,7 @@ def one_event_short(folder: Path) -> Path:
     return short
 
 
-@pytest.mark.chaos
+@pytest.mark.release
 def test_concurrent_demos_are_isolated_and_a_missing_event_fails_one(tmp_path: Path) -> None:
     folder = tmp_path / "my projects"
     (folder / ".finality").mkdir(parents=True)
@@ -122,7 +122,7 @@ def test_termination_by_signal_leaves_nothing_behind(line: str, number: signal.S
     interrupted_at(tmp_path, line, number)
 
 
-@pytest.mark.chaos
+@pytest.mark.release
 @pytest.mark.parametrize("seed", range(8))
 def test_ctrl_c_at_any_moment_leaves_nothing_behind(seed: int, tmp_path: Path) -> None:
     chance = random.Random(seed)

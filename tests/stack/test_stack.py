@@ -23,6 +23,7 @@ from finality.lab.stack.status import survey
 from finality.settings import load_context
 from support.servers.stack_case import TIMEOUT_S, Folder, alive, folder, warm_cache
 
+pytestmark = pytest.mark.release
 __all__ = ["folder"]
 
 

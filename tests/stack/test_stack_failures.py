@@ -16,6 +16,7 @@ from finality.lab.stack import Stack, stop_stack
 from finality.lab.stack.status import survey
 from support.servers.stack_case import TIMEOUT_S, Folder, folder, warm_cache
 
+pytestmark = pytest.mark.release
 __all__ = ["folder"]
 
 

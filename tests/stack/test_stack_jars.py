@@ -13,6 +13,7 @@ from finality.lab.stack import jars
 from finality.lab.stack.install.jars import JarCache, cache_folders
 from finality.lab.stack.install.lock import Jar, JarLock, load_lock
 
+pytestmark = pytest.mark.release
 CONTENT = b"content of a jar"
 JAR = Jar("org.example:thing:1.0", len(CONTENT), sha256(CONTENT).hexdigest())
 LOCK = JarLock("9.9.9", (JAR,))

@@ -22,6 +22,8 @@ from support.servers.kafka_case import fresh_name
 from support.servers.stack_case import TIMEOUT_S, warm_cache
 from support.waiting import until
 
+pytestmark = pytest.mark.release
+
 
 def brokers_of(stack: Stack) -> set[int]:
     """Brokers that the first one that answers knows."""

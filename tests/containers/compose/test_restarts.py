@@ -11,7 +11,7 @@ from support.engine.engine import Engine
 from support.engine.load import Load
 from support.engine.project import SERVICES, Project, running
 
-pytestmark = pytest.mark.chaos
+pytestmark = pytest.mark.release
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ from support.engine.engine import Engine
 from support.engine.project import SERVICES, Project, running
 from support.tree import ROOT
 
-pytestmark = pytest.mark.chaos
+pytestmark = pytest.mark.release
 PROFILE = "deploy/compose/secured/compose.yaml"
 SECRETS = ROOT / ".finality" / "secured"
 JOB = "default/canonical/try/run/1"

@@ -14,7 +14,7 @@ from support.engine.load import Load
 from support.engine.project import SERVICES, Project, running
 from support.released_source import unpack_source
 
-pytestmark = pytest.mark.chaos
+pytestmark = pytest.mark.release
 RELEASES = ("2a43e19", "13ee16f7")  # the first release, which CI covers, and the latest one before this version
 OLD_IMAGE = "finality:old"
 OLD_CONFIG = "tests/support/engine/released.yaml"

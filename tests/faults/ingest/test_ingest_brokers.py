@@ -44,7 +44,7 @@ def _acknowledged(producer: Running) -> list[dict[str, Any]]:
 
 @pytest.mark.parametrize(
     ("values", "rate", "deaths"),
-    [(5_000, 400, 1), pytest.param(100_000, 1_000, 6, marks=pytest.mark.chaos)],
+    [(5_000, 400, 1), pytest.param(100_000, 1_000, 6, marks=pytest.mark.release)],
 )
 def test_every_value_that_was_acknowledged_is_in_the_input_once(
     whole: Case, stack3: Stack, tmp_path: Path, values: int, rate: int, deaths: int

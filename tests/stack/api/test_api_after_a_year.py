@@ -19,6 +19,7 @@ from support.command import faults_of
 from support.servers.aging import age, mark
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 MORE = '[tenants.flood]\nevents_per_second = 0.1\n[fleets.etl]\ncontracts = ["*"]\n'
 OPEN = "acme/canonical/prod/run/open"
 FIRST_NS = 1_772_000_000 * 10**9

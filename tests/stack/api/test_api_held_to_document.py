@@ -8,6 +8,8 @@ import subprocess
 from contextlib import closing
 from pathlib import Path
 
+import pytest
+
 from finality.api.http.serve import Server
 from finality.lab.stack import Stack
 from finality.runtime.telemetry.http_endpoints import Address
@@ -17,6 +19,7 @@ from support.api_document import DOCUMENT
 from support.servers.environments import clean_variables, programs_of
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 SECONDS = 600  # far more than it takes: the number of cases bounds it, not the time
 STREAM = "/api/v1/events/stream"
 OPERATIONS = "/api/v1/operations/"

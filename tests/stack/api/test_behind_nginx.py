@@ -8,6 +8,7 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import httpx
+import pytest
 from litestar import Litestar
 
 from finality.api.access.session_routes import session_routes
@@ -19,6 +20,7 @@ from support.api.gate_case import GateCase
 from support.engine.installing import PATH, install_packages
 from support.waiting import until
 
+pytestmark = pytest.mark.release
 # Started by root, nginx runs its workers as `nobody`. The second location imitates newer versions, which use HTTP/1.1.
 CONFIGURATION = """
 daemon off; pid {folder}/nginx.pid; error_log stderr; events {{}}

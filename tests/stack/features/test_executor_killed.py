@@ -18,7 +18,7 @@ from support.command import finality
 from support.waiting import until
 from support.web.order_target import ActionTarget, ReceivedRequest
 
-pytestmark = pytest.mark.chaos
+pytestmark = pytest.mark.release
 JOBS = 6
 CONTRACT = """
 apiVersion: finality.dev/v1alpha1

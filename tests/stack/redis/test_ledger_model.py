@@ -211,6 +211,7 @@ MUTANTS = [
 ]
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("mutant", MUTANTS, ids=lambda mutant: f"{mutant[0]}: {' '.join(mutant[1].split())[:40]}")
 def test_mutated_script_is_detected(server: RedisServer, mutant: tuple[str, str, str]) -> None:
     name, right, wrong = mutant

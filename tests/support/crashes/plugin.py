@@ -1,4 +1,7 @@
-"""A pytest plugin that fails the test during which a service crashed, unless the marker `provokes_crash` allows it."""
+"""A pytest plugin that fails the test during which a service crashed, unless the marker `provokes_crash` allows it.
+
+A crash also fails the whole run, even if the test's retry passes.
+"""
 
 from __future__ import annotations
 
@@ -20,6 +23,7 @@ def pytest_configure(config: pytest.Config) -> None:
     report = config.stash[REPORT] = tempfile.NamedTemporaryFile(prefix="finality-crashes-")  # noqa: SIM115
     config.add_cleanup(report.close)
     WATCH.install(report.name)
+    config.pluginmanager.register(CrashSummary())
 
 
 @pytest.hookimpl(wrapper=True)
@@ -35,3 +39,25 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
             report.longrepr = "\n".join(["A service crashed:", *report.crashes, report.longreprtext])
             report.outcome = "failed"
     return report
+
+
+class CrashSummary:
+    """Collects the crashes of all attempts. The main process also receives the reports of its workers."""
+
+    def __init__(self) -> None:
+        self._crashes: list[str] = []
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        """Note the crashes of one attempt."""
+        self._crashes += [f"{report.nodeid}: {crash}" for crash in getattr(report, "crashes", ())]
+
+    def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        """Fail the run."""
+        if self._crashes and session.exitstatus == pytest.ExitCode.OK:
+            session.exitstatus = pytest.ExitCode.TESTS_FAILED
+
+    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
+        """Name each crash."""
+        if self._crashes:
+            terminalreporter.section("Crashes, which fail the run even if the retry passed", red=True)
+            terminalreporter.write_line("\n".join(self._crashes))

@@ -1,1 +1,1 @@
-"""The parts of `tests/run.py`: running groups, ordering tests, recording results and choosing a chaos slice."""
+"""The pytest plugins that select, group and resume tests, and the release check."""

@@ -52,12 +52,6 @@ def running_stack(name: str, brokers: int) -> Iterator[Stack]:
             shutil.rmtree(folder, ignore_errors=True)
 
 
-def pytest_itemcollected(item: pytest.Item) -> None:
-    """Mark the tests that need `stack3`, so that `-m` can select them."""
-    if "stack3" in getattr(item, "fixturenames", ()):
-        item.add_marker("three_brokers")
-
-
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     """A failed test may leave a server frozen or dead. Restore it, so that the next tests do not fail as well."""

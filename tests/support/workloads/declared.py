@@ -1,7 +1,7 @@
 """Ties each workload of the chart and of Compose to the test that shows it doing its job.
 
-A test names its workloads with `shows_working`. When the test has ended, its suite's fixture `workloads_have_run`
-fails it unless the cluster or the engine has really started them. A quick test compares the names with what we ship.
+A test names its workloads with `shows_working`. When the test has ended, its folder's fixture `workloads_have_run`
+fails it unless the cluster or the engine has really started them. Another test compares the names with what we ship.
 """
 
 from __future__ import annotations
@@ -11,10 +11,9 @@ from importlib import import_module
 
 import pytest
 
-from support.runner.suites import SUITES
 from support.tree import ROOT
 
-_NOT_ALWAYS_RUN = {"chaos", "outside_data", "skip", "skipif", "xfail"}
+_NOT_ALWAYS_RUN = {"outside_data", "skip", "skipif", "xfail"}
 
 
 def shows_working(*workloads):
@@ -27,10 +26,10 @@ def shows_working(*workloads):
     return declare
 
 
-def shown_by(suite):
-    """The workloads of the tests that every run of a suite includes."""
+def shown_by(system):
+    """The workloads of the tests that every run of a folder in `tests/systems` includes."""
     found = set()
-    for path in (path for folder in SUITES[suite].tests for path in (ROOT / folder).glob("test_*.py")):
+    for path in (ROOT / "tests" / "systems" / system).glob("test_*.py"):
         module = import_module(".".join(path.relative_to(ROOT / "tests").with_suffix("").parts))
         for name, test in inspect.getmembers(module, inspect.isfunction):
             if name.startswith("test_") and _NOT_ALWAYS_RUN.isdisjoint(_marks(module) | _marks(test)):

@@ -100,7 +100,7 @@ def seconds_left(url):
     return [datetime.fromisoformat(alert["endsAt"]).timestamp() - time.time() for alert in alerts]
 
 
-@pytest.mark.parametrize("watch_s", [100, pytest.param(600, marks=pytest.mark.chaos)])
+@pytest.mark.parametrize("watch_s", [600])
 def test_none_of_5000_open_alerts_expires(tmp_path, watch_s):
     """An alert lasts five minutes, so the short watch shows only that every alert is renewed."""
     with alertmanager(tmp_path, group_interval="1h") as (url, _):

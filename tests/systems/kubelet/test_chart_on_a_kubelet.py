@@ -133,7 +133,7 @@ def acting(release):
 
 @shows_working("check-build")
 def test_an_upgrade_from_the_released_chart_keeps_the_site_and_its_data(node):
-    """Both charts run this checkout's image. The rolling upgrade between two images is a chaos test."""
+    """Both charts run this checkout's image. `tests/containers/compose` upgrades between two images."""
     config = f'namespace = "old"\n[sites.primary]\nkafka = {{"bootstrap.servers" = "{KAFKA}"}}\n'
     config += f'redis = {{url = "redis://{REDIS}/1"}}\nvoters = ["r0"]\n'
     values = {"config": config, "voters": {"replicas": 1}, "ingest": {"replicas": 1}, "setup": {"partitions": 1}}
@@ -260,7 +260,7 @@ def test_an_action_reruns_a_failed_job_with_only_the_charts_permissions(acting):
     assert [row["entry"]["attempts"] for row in history if "outcome" in row["entry"]][-1] == 2
 
 
-@pytest.mark.parametrize("count", [20, pytest.param(500, marks=pytest.mark.chaos)])
+@pytest.mark.parametrize("count", [500])
 def test_jobs_with_a_ttl_of_zero_outlast_a_killed_collector_and_a_restart_of_the_api_server(acting, count):
     """Half of the Jobs end while the collector runs, is killed and restarts, and the others while it stays away."""
     cluster = acting.cluster

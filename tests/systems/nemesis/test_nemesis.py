@@ -1,7 +1,5 @@
 """Real installations keep the promises under sequences of partial failures."""
 
-import pytest
-
 from systems.nemesis.play import play
 
 
@@ -25,21 +23,17 @@ def assert_kept(layout, seeds, folder):
         assert found == [], f"seed {seed}"
 
 
-@pytest.mark.chaos
 def test_one_serve_layout_keeps_the_promises(tmp_path):
     assert_kept("one", [1, 2], tmp_path)
 
 
-@pytest.mark.chaos
 def test_quorum_layout_keeps_the_promises(tmp_path):
     assert_kept("quorum", [5], tmp_path)
 
 
-@pytest.mark.chaos
 def test_two_sites_layout_keeps_the_promises(tmp_path):
     assert_kept("two-sites", [8, 9], tmp_path)
 
 
-@pytest.mark.chaos
 def test_compose_layout_keeps_the_promises(tmp_path):
     assert_kept("compose", [11], tmp_path)

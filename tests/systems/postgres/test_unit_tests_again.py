@@ -14,7 +14,7 @@ def test_the_unit_tests_that_build_an_index_pass_on_postgresql(postgres):
     files = sorted(
         path for path in (ROOT / "tests/unit").rglob("test_*.py") if BUILDS_AN_INDEX.search(path.read_text())
     )
-    options = ("-p", "systems.postgres.instead_of_sqlite", "-m", "not chaos and not slow and not sqlite_only")
+    options = ("-p", "systems.postgres.instead_of_sqlite", "-m", "not release and not slow and not sqlite_only")
     variables = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
     done = subprocess.run(
         [sys.executable, "-m", "pytest", *options, "--tb=short", "-p", "no:cacheprovider", *files],

@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 import re
-import sys
 
 import pytest
 
-from support import timing
-from support.runner.groups import Group, GroupRunner
-from support.tree import ROOT
+from support.runner.toy_project import run_pytest
 
 SERVICE = "import os, subprocess, sys, time\nexec(sys.argv[2])\n"
 TESTS = """
@@ -17,13 +14,17 @@ import os, pathlib, signal, subprocess, sys, pytest
 from support.cases.running import Running, finality
 from support.waiting import until
 
-IS_RETRY = os.path.exists("tried")
-pathlib.Path("tried").touch()
+ATTEMPTS = []
 DIES = "os.kill(os.getpid(), 9)"
 LOGS = '''print('{"event": "task_failed", "message": "%s"}')'''
 
+@pytest.fixture(autouse=True)
+def attempt(request): ATTEMPTS.append(request.node.name)
+
+def is_retry(): return ATTEMPTS.count(ATTEMPTS[-1]) > 1
+
 def service(code, word="run"):
-    return [sys.executable, "bin/finality", word, "" if IS_RETRY else code]
+    return [sys.executable, "bin/finality", word, "" if is_retry() else code]
 
 def run(code, word="run"):
     running = Running("service", service(code, word), pathlib.Path("log"))
@@ -42,7 +43,7 @@ def test_crash_in_drill(): run(f"subprocess.run({service(DIES)!r})", "drill")
 @pytest.mark.provokes_crash("KeyError")
 def test_crash_other_than_declared(): run(DIES)
 def test_crash_forked(tmp_path):
-    if not IS_RETRY:
+    if not is_retry():
         running = forked(tmp_path)
         os.system(f"kill -9 {running.pid}")
         running.assert_exits(-9)
@@ -59,18 +60,12 @@ def test_group_killed():
 
 
 @pytest.mark.slow
-def test_only_undeclared_crashes_fail_the_run_although_their_retry_passes(tmp_path, monkeypatch, capsys):
-    monkeypatch.setenv("PYTHONPATH", str(ROOT / "tests"))
-    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
-    monkeypatch.delenv(timing.VARIABLE, raising=False)
-    (tmp_path / "bin").mkdir()
-    for name, text in {"pytest.ini": "[pytest]\n", "bin/finality": SERVICE, "test_a.py": TESTS}.items():
-        (tmp_path / name).write_text(text)
-    command = [sys.executable, "-m", "pytest", "-pxdist.plugin", "-psupport.runner.results", "-psupport.crashes.plugin"]
-    run = GroupRunner(tmp_path, tmp_path)
-    assert not run.all([Group("some", command, 10, tests=["test_a.py"])])
-    before, _, crashes = capsys.readouterr().out.partition("\nCrashes")
+@pytest.mark.parametrize("workers", [0, 2])
+def test_only_undeclared_crashes_fail_the_run_although_their_retry_passes(tmp_path, workers):
+    done = run_pytest(tmp_path, {"bin/finality": SERVICE, "tests/new/test_a.py": TESTS}, f"-n{workers}")
     expected = re.findall(r"def (test_crash\w+)", TESTS)
-    assert re.findall(r"test_a.py::(\w+)", crashes) == expected, before
-    assert re.findall(r"passed on retry: test_a.py::(\w+)", before) == expected
-    assert run.verdict_of(["test_a.py"]) is False
+    assert done.returncode == 1
+    assert f" passed, {len(expected)} rerun in " in done.stdout, done.stdout
+    assert "FAILED" not in done.stdout
+    assert re.findall(r"^RERUN tests/new/test_a.py::(\w+)", done.stdout, re.M) == expected
+    assert re.findall(r"^tests/new/test_a.py::(\w+)\S*: ", done.stdout.partition("Crashes")[2], re.M) == expected

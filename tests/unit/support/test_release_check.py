@@ -1,102 +1,59 @@
-"""`make release-check` covers everything, resumes, and counts only a first attempt as a pass."""
+"""`make release-check` covers every release test, resumes, and counts only results for the present product."""
 
 from __future__ import annotations
 
-import ast
-import json
 import re
+import signal
 import subprocess
-import sys
 
 import pytest
 
 from finality import __version__
-from simulation.mutants import MUTANTS
-from support import timing
-from support.runner import release_check
-from support.runner.groups import Group
 from support.runner.release_check import ReleaseCheck
-from support.runner.release_parts import first_seed, release_parts
-from support.runner.suites import SUITES
-from support.tree import ROOT, name_of, python_files, text_of, tree_of
+from support.runner.release_parts import PYTEST, first_seed, release_parts
+from support.runner.toy_project import write_project
+from support.tree import ROOT
 
-PARTS = release_parts()
-CHAOS = re.compile(r"\bmark\.chaos\b")
-PARAMETERS = {  # the chaos tests whose cases are divided among parts
-    "test_every_mutant_is_detected": lambda: [mutant.name for mutant in MUTANTS],
-    "test_an_upgrade_one_service_after_the_other_and_back": lambda: constant("compose/test_upgrade.py", "RELEASES"),
-}
-FLAKY = """
-import pathlib
-def test_flaky():
-    if not pathlib.Path("out/tried").exists():
-        pathlib.Path("out/tried").touch()
-        assert False
+TESTS = """
+import os, pathlib, signal, pytest
+
+@pytest.fixture(autouse=True)
+def noted(request):
+    with open("ran", "a") as file:
+        file.write(request.node.originalname.removeprefix("test_") + " ")
+
+@pytest.fixture(scope="module")
+def shared(): pass
+
+def test_first(): pass
+def test_prepares(shared): pass
+def test_interrupted(shared):
+    if os.path.exists("interrupt"):
+        os.kill(os.getppid(), signal.SIGUSR1)
+        signal.pause()
+def test_broken(): assert not os.path.exists("broken")
 """
 
 
-def constant(file, name):
-    return ast.literal_eval(re.search(rf"^{name} = (.+)$", text_of(ROOT / "tests/containers" / file), re.M)[1])
+def test_every_folder_of_an_outside_system_belongs_to_a_part():
+    folders = {ROOT / command[-1] for command in release_parts()["systems"]}
+    assert [path for path in ROOT.glob("tests/systems/**/test_*.py") if folders.isdisjoint(path.parents)] == []
 
 
-def selected(markers):
-    """The paths and test IDs of the parts that run pytest with this expression."""
-    return [test for part in PARTS if markers in part.command for test in part.tests]
-
-
-def chaos_tests(path):
-    """The IDs of a file's chaos tests. Collecting them with pytest would take half a minute."""
-    marked = [node for node in tree_of(path).body if CHAOS.search(ast.unparse(node))]
-    is_shared = not all(isinstance(node, ast.FunctionDef) and node.name.startswith("test_") for node in marked)
-    for node in tree_of(path).body if is_shared else marked:
-        if getattr(node, "name", "").startswith("test_"):
-            cases = [f"[{case}]" for case in PARAMETERS[node.name]()] if node.name in PARAMETERS else [""]
-            yield from (f"{name_of(path)}::{node.name}{case}" for case in cases)
-
-
-def test_every_chaos_test_belongs_to_exactly_one_part():
-    files = [path for path in python_files() if CHAOS.search(text_of(path)) and "unit/support/" not in name_of(path)]
-    assert [name_of(path) for path in files if not path.name.startswith("test_")] == []
-    tests = [test for path in files for test in chaos_tests(path)]
-    places = selected("chaos")
-    holders = {
-        test: [one for one in places if test == one or test.startswith((f"{one}/", f"{one}::"))] for test in tests
-    }
-    wrong = {test: found for test, found in holders.items() if len(found) != 1}
-    assert wrong == {}, "list each of these once in tests/support/runner/release_parts.py"
-    assert set(places) == {place for found in holders.values() for place in found}
-
-
-def test_every_suite_belongs_to_a_part_and_the_other_tests_exist():
-    places = selected("not chaos")
-    for suite in SUITES.values():
-        assert set(suite.tests) <= set(selected(suite.markers or "not chaos"))
-    for file, _, test in (place.partition("::") for place in places if "::" in place):
-        assert f"def {test}(" in text_of(ROOT / file)
-
-
-def test_the_parts_have_distinct_names_and_end_within_an_hour():
-    assert len({part.name for part in PARTS}) == len(PARTS)
-    assert max(part.minutes for part in PARTS) < 60
-
-
-@pytest.mark.parametrize(("kind", "count"), [("simulator", 5_000), ("promises", 60)])
-def test_the_seeds_are_distinct_and_belong_to_this_version(kind, count):
-    ranges = [(int(part.command[-3]), int(part.command[-1])) for part in PARTS if part.name.startswith(f"{kind}-")]
-    seeds = [seed for start, size in ranges for seed in range(start, start + size)]
-    first = first_seed(__version__)
-    assert seeds == list(range(first, first + count))
+@pytest.mark.parametrize(("part", "count"), [("simulator", 1_000), ("promises", 60)])
+def test_the_seeds_are_distinct_and_belong_to_this_version(part, count):
+    ((*_, first, _, seeds),) = release_parts()[part]
+    assert int(first) == first_seed(__version__)
+    assert int(seeds) == count
     assert 100_000 < first_seed("1.0.0") + count <= first_seed("1.0.1") < first_seed("1.1.0") < first_seed("2.0.0")
 
 
 class Project:
-    """A git repository whose ignored folder `out` shows which parts ran."""
+    """A git repository whose file `ran` shows which commands and tests ran."""
 
     def __init__(self, root):
         self.root = root
-        (root / "out").mkdir()
-        (root / ".gitignore").write_text("out\n__pycache__\n.pytest_cache\n")
-        (root / "suites.json").write_text("{}")
+        write_project(root, {"services/code.py": "", "tests/unit/test_a.py": TESTS})
         self.git("init")
         self.commit()
 
@@ -105,106 +62,88 @@ class Project:
         return subprocess.run(["git", *who, *words], cwd=self.root, check=True, capture_output=True, text=True).stdout
 
     def commit(self):
-        self.git("add", ".")
+        self.git("add", "services", "pyproject.toml")
         self.git("commit", "--allow-empty", "-m", "Change")
-        return self.git("rev-parse", "HEAD").strip()
+        return self.git("rev-parse", "HEAD")[:8]
 
     def check(self, **scripts):
-        parts = [Group(name, ["sh", "-c", f"echo {name} >> out/ran; {text}"], 1) for name, text in scripts.items()]
-        return self.check_of(parts)
+        parts = {name: [["sh", "-c", f"echo {name} >> ran; {text}"]] for name, text in scripts.items()}
+        return ReleaseCheck(self.root, parts)
 
-    def check_of(self, parts):
-        return ReleaseCheck(self.root, self.root / "out", parts, self.root / "suites.json")
-
-    def run(self, check, *patterns):
-        """Return the names of the scripts that ran."""
-        (self.root / "out/ran").write_text("")
-        check.run(check.choose(patterns), 2)
-        return sorted((self.root / "out/ran").read_text().split())
+    def ran(self):
+        """Return the names that were noted since the last call."""
+        names = (self.root / "ran").read_text().split()
+        (self.root / "ran").write_text("")
+        return names
 
 
 @pytest.fixture
-def project(tmp_path, monkeypatch):
+def project(tmp_path):
     """It needs git, which `make test` must not require, so its tests are marked as slow."""
-    monkeypatch.setenv("PYTHONPATH", str(ROOT / "tests"))
-    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
-    monkeypatch.setenv("FINALITY_DATA", str(tmp_path))
-    monkeypatch.delenv(timing.VARIABLE, raising=False)
     return Project(tmp_path)
 
 
 @pytest.mark.slow
-def test_a_later_run_skips_the_passes_and_repeats_what_is_named(project):
+def test_a_later_run_skips_the_passes_until_the_product_changes(project):
     first = project.commit()
-    scripts = {"a1": "true", "a2": "true", "b": "test -e fixed"}
-    assert project.run(project.check(**scripts)) == ["a1", "a2", "b"]
+    check = project.check(a="true", b="test -e fixed")
+    assert not check.run(["a", "b"])
+    assert project.ran() == ["a", "b"]
+    assert re.search(rf"^b +{first} +0.0 +1  failed$", check.table(), re.M)
+
     (project.root / "fixed").touch()
     second = project.commit()
-    check = project.check(**scripts)
-    assert re.search(rf"^b +{first[:8]} +0.0  failed$", check.table(), re.M)
-    assert project.run(check) == ["b"]
-    assert re.search(rf"^a1 +{first[:8]} +0.0  passed at an older commit$", check.table(), re.M)
-    assert re.search(rf"^b +{second[:8]} +0.0  passed$", check.table(), re.M)
-    assert check.table().endswith(f"3 of 3 parts have passed, 1 of them at {second[:8]}.")
-    assert check.choose([]) == []
-    assert project.run(check, "a1") == ["a1"]
-    assert [part.name for part in check.choose(["older"])] == ["a2"]
-    assert [part.name for part in check.choose(["a*"])] == ["a1", "a2"]
-    with pytest.raises(SystemExit, match=r"No part matches 'c'.*a1, a2, b"):
-        check.choose(["c"])
+    assert check.run(["a", "b"])
+    assert project.ran() == ["b"]
+    assert re.search(rf"^a +{first} +0.0 +1  passed\nb +{second} +0.0 +2  passed\n2 of 2 ", check.table(), re.M)
 
-
-@pytest.mark.slow
-def test_a_part_runs_when_the_times_of_the_tests_go_to_another_folder(project, monkeypatch):
-    monkeypatch.setenv(timing.VARIABLE, str(project.root / "out/times"))
-    assert project.run(project.check(a="true")) == ["a"]
-
-
-@pytest.mark.slow
-def test_an_interrupted_part_loses_its_earlier_pass_and_a_finished_one_keeps_it(project, monkeypatch):
-    def interrupt(running):
-        if check.results()["quick"]["result"] == "passed":
-            raise KeyboardInterrupt
-
-    project.run(project.check(long="true"))
-    check = project.check(quick="true", long="sleep 600")
-    monkeypatch.setattr(check, "waiting", interrupt)
-    with pytest.raises(KeyboardInterrupt):
-        project.run(check, "*")
-    assert [part.name for part in check.choose([])] == ["long"]
+    (project.root / "services" / "code.py").write_text("changed")
+    assert check.table().endswith("passed, but the product has changed\n0 of 2 parts have passed.")
+    with pytest.raises(SystemExit, match="uncommitted changes"):
+        check.run(["a"])
+    project.commit()
+    assert check.run(["a", "b"])
+    assert project.ran() == ["a", "b"]
 
 
 @pytest.mark.slow
 def test_a_pass_with_modified_files_does_not_count_for_the_commit(project):
-    check = project.check(a="touch new")
-    project.run(check)
-    assert re.search(r"^a +\w{8}\+modified +0.0  passed with modified files$", check.table(), re.M)
-    assert [part.name for part in check.choose(["older"])] == ["a"]
+    check = project.check(a="touch services/new.py")
+    assert not check.run(["a"])
+    (project.root / "services" / "new.py").unlink()
+    assert "not run" in check.table()
 
 
 @pytest.mark.slow
-def test_the_result_of_a_suite_is_also_recorded_for_ci(project, monkeypatch, capsys):
-    monkeypatch.setattr(release_check, "PROGRESS_S", 0)
-    check = project.check(dbt="echo half done; sleep 0.3", slurm="false")
-    project.run(check)
-    suites = json.loads((project.root / "suites.json").read_text())
-    assert "passed" in suites["dbt"]
-    assert suites["slurm"] == {"digest": "failed"}
-    assert "modified" not in check.table()
-    assert "dbt: 0 min, half done" in capsys.readouterr().out
+def test_an_interrupted_part_resumes_with_the_tests_that_have_not_passed(project, interrupted_by_sigusr1):
+    check = ReleaseCheck(project.root, {"quick": [["sh", "-c", "echo quick >> ran"]], "long": [PYTEST, ["true"]]})
+    for name in ("interrupt", "broken"):
+        (project.root / name).touch()
+    with pytest.raises(KeyboardInterrupt):
+        check.run(["quick", "long"])
+    assert project.ran() == ["quick", "first", "prepares", "interrupted"]
+    assert re.search(r"^quick .* passed\nlong .* interrupted$", check.table(), re.M)
+
+    (project.root / "interrupt").unlink()
+    assert not check.run(["quick", "long"])
+    assert project.ran() == ["prepares", "interrupted", "broken"]
+
+    (project.root / "broken").unlink()
+    assert check.run(["quick", "long"])
+    assert project.ran() == ["broken"]
 
 
 @pytest.mark.slow
-def test_neither_a_retry_nor_a_skip_is_a_pass(project):
-    (project.root / "test_a.py").write_text(FLAKY)
-    (project.root / "test_b.py").write_text("import pytest\ndef test_b(): pytest.skip()\n")
-    command = [sys.executable, "-m", "pytest", "-pxdist.plugin", "-psupport.runner.results"]
-    check = project.check_of([Group(name, command, 5, tests=[f"test_{name}.py"]) for name in "ab"])
-    project.run(check)
-    a, b = (check.results()[name] for name in "ab")
-    assert a["result"] == "needed a retry"
-    assert a["retried"] == ["test_a.py::test_flaky"]
-    assert b["result"] == "ran no test"
-    assert b["skipped"] == ["test_b.py::test_b"]
-    assert "a: retried: test_a.py::test_flaky" in check.table()
-    assert len(check.choose([])) == 2
+def test_a_command_that_selects_no_test_fails_unless_its_tests_have_passed(project):
+    assert not ReleaseCheck(project.root, {"a": [[*PYTEST, "-n2"], [*PYTEST, "-k", "nothing"]]}).run(["a"])
+    assert len(project.ran()) == 4
+    assert ReleaseCheck(project.root, {"a": [[*PYTEST, "-n2"]]}).run(["a"])
+    assert project.ran() == []
+
+
+@pytest.fixture
+def interrupted_by_sigusr1():
+    """A worker of pytest-xdist may ignore SIGINT."""
+    before = signal.signal(signal.SIGUSR1, signal.default_int_handler)
+    yield
+    signal.signal(signal.SIGUSR1, before)

@@ -29,7 +29,7 @@ def test_each_feature_says_where_to_start_reading() -> None:
 
 
 def test_test_file_names_are_unique() -> None:
-    """pytest collects only one of them when both are asked for at once, as `make chaos` does."""
+    """pytest collects only one of them when both are asked for at once."""
     names = Counter(path.name for path in python_files() if path.name.startswith("test_"))
     assert [name for name, count in names.items() if count > 1] == []
 

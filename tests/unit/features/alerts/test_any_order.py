@@ -22,7 +22,7 @@ from support.api.alert_case import HOUR, MINUTE, AlertCase, problem
 from support.web.alert_receivers import Fault
 
 KINDS = ("pagerduty", "alertmanager", "webhook")
-SEEDS = [(0, 40), (1, 40), *(pytest.param(seed, 150, marks=pytest.mark.chaos) for seed in range(2, 14))]
+SEEDS = [(0, 40), (1, 40), *(pytest.param(seed, 150, marks=pytest.mark.release) for seed in range(2, 14))]
 
 
 class Told:
