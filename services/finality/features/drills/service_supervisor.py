@@ -23,8 +23,11 @@ _LONGEST_S = 60.0
 
 
 def _environment() -> dict[str, str]:
-    """Return the environment without FINALITY_HTTP. The image sets it, but only one process can listen at that port."""
-    return {name: value for name, value in os.environ.items() if name != "FINALITY_HTTP"}
+    """Return the environment without the variables that a deployment sets for its own service.
+
+    Only one process can listen at the port in FINALITY_HTTP, and a drill starts and stops its services itself.
+    """
+    return {name: value for name, value in os.environ.items() if name not in ("FINALITY_HTTP", "FINALITY_FOLLOW_ROLE")}
 
 
 class _Kept:
