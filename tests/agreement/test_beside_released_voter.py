@@ -153,9 +153,13 @@ def test_a_site_on_version_3_switches_with_open_jobs(case, released_voter, tmp_p
     here.finality("verify").assert_exits(0)
 
 
-@pytest.mark.parametrize("released_voter", [LAST_RELEASE], indirect=True)
-def test_the_previous_release_agrees_on_version_4_and_reads_the_saved_state(case, released_voter, tmp_path):
-    here = case(voters=("r1", "r2"), sources=("canonical",), fold_version=4, digest_every=10, partitions=1)
+@pytest.mark.parametrize(
+    ("released_voter", "version"),
+    [pytest.param("13ee16f7", 4, marks=pytest.mark.release), (LAST_RELEASE, 5)],
+    indirect=["released_voter"],
+)
+def test_a_release_agrees_on_its_fold_version_and_reads_the_saved_state(case, released_voter, version, tmp_path):
+    here = case(voters=("r1", "r2"), sources=("canonical",), fold_version=version, digest_every=10, partitions=1)
     here.finality("run", "ingest")
     new = here.finality("run", "reconciler", "--replica", "r1")
     old = released_voter(here.config)

@@ -19,9 +19,11 @@ import pytest
 from finality.core.notes import FORGOTTEN_NS
 from finality.kafka.client.connection import KafkaSettings
 from finality.settings import load_context
+from serve.local_site import local_site, sign_in
 from serve.served import OPTIONS, Served, request
 from support.cases.running import Running
 from support.command import TIMEOUT_S, CommandResult, finality
+from support.released_source import LAST_RELEASE
 from support.servers.kafka_case import KafkaCase
 from support.servers.stack_case import Folder
 from support.waiting import until
@@ -53,7 +55,9 @@ LISTS = {  # file of the sample: the key of its records, and the command that pr
     "alerts.json": ("alerts", "alerts list"),
     "receipts.json": ("notifications", "alerts why acme/canonical/etl/report/11"),
     "report.json": ("contracts", "report {managed.period}"),
+    "summaries.json": ("summaries", "summaries list"),
 }
+OTHER_FILES = {"load.json", "backup-jobs.json"}
 
 
 class Managed(NamedTuple):
@@ -77,7 +81,7 @@ class Sample(NamedTuple):
     managed: Managed | None = None
 
 
-def sample_of_version_4(minute: str, managed: Managed) -> Sample:
+def managed_sample(fold_version: int, minute: str, managed: Managed) -> Sample:
     """These samples hold the same series. The new events happen in the given minute."""
     events = [
         {"job": NEW, "phase": "RUNNING", "at": f"{minute}:00Z"},
@@ -94,7 +98,8 @@ def sample_of_version_4(minute: str, managed: Managed) -> Sample:
         f"{RUNS}/report": ("report", "VIOLATED"),  # This contract has a running rollout.
         f"{RUNS}/minute": ("default", "SATISFIED"),  # The contract of this series was removed.
     }
-    return Sample(4, tuple(LISTS), events, outcomes, managed)
+    lists = tuple(name for name in LISTS if name != "summaries.json" or fold_version >= 5)
+    return Sample(fold_version, lists, events, outcomes, managed)
 
 
 SAMPLES = {
@@ -150,7 +155,8 @@ SAMPLES = {
             f"{RUNS}/minute": ("default", "SATISFIED"),
         },
     ),
-    "53d7e4ed": sample_of_version_4(
+    "53d7e4ed": managed_sample(
+        4,
         "2026-12-30T04:30",
         Managed(
             period="--since 2026-11-30T04:27:32Z --until 2026-12-30T04:27:32Z",
@@ -161,7 +167,8 @@ SAMPLES = {
             excused="2026-12-30T04:26:40Z",
         ),
     ),
-    "13ee16f7": sample_of_version_4(
+    "13ee16f7": managed_sample(
+        4,
         "2027-01-01T17:43",
         Managed(
             period="--since 2026-12-02T17:40:59Z --until 2027-01-01T17:40:59Z",
@@ -170,6 +177,18 @@ SAMPLES = {
             pause_end="2028-01-02T17:39:51Z",
             retired="2027-01-01T17:39:56Z",
             excused="2027-01-01T17:40:04Z",
+        ),
+    ),
+    "17e79ca2": managed_sample(
+        5,
+        "2027-01-04T13:20",
+        Managed(
+            period="--since 2026-12-05T13:17:50Z --until 2027-01-04T13:17:50Z",
+            runs=77,
+            paused="2027-01-04T13:16:36Z",
+            pause_end="2028-01-05T13:16:36Z",
+            retired="2027-01-04T13:16:40Z",
+            excused="2027-01-04T13:16:46Z",
         ),
     ),
 }
@@ -224,7 +243,7 @@ def is_retained(moment: str) -> bool:
 
 def without_expired(changes: list[dict[str, Any]]) -> list[dict[str, Any]]:
     """Changes that are stored as notes expire. They are compared until the day before."""
-    is_note = {"token", "silence", "source", "setting", "policy", "series", "excuse", "redaction"}
+    is_note = {"token", "silence", "source", "setting", "policy", "series", "excuse", "redaction", "summary"}
     return [row for row in changes if row["kind"] not in is_note or is_retained(row["at"])]
 
 
@@ -291,7 +310,7 @@ def check_index_and_source(folder: Path, stored: Path) -> None:
 
 def check_stored_answers(folder: Path, stored: Path, sample: Sample) -> None:
     """Before any service runs, every list is the one that the release printed, and both sites' logs verify."""
-    assert {path.name for path in stored.glob("*.json")} == set(sample.lists)
+    assert {path.name for path in stored.glob("*.json")} - OTHER_FILES == set(sample.lists)
     for name in sample.lists:
         rows, command = LISTS[name]
         old = comparable(name, json.loads((stored / name).read_text()), sample)
@@ -337,6 +356,14 @@ def check_stored_series(folder: Path, managed: Managed) -> None:
         assert mail["paused"].items() >= pause.items()
 
 
+def check_stored_series_of_version_5(folder: Path, stored: Path) -> None:
+    """A series keeps its repeating pause, another its new name, and a deleted one stays deleted."""
+    load = ask(folder, "series", "show", "load", "--tenant", "acme", "--json").document
+    assert lacking([json.loads((stored / "load.json").read_text())], [load]) == []
+    assert ask(folder, "series", "show", "renamed", "--json").document["renamed_from"] == ["other"]
+    assert "there is no series 'cleanup'" in finality("series", "show", "cleanup", folder=folder).err
+
+
 def check_stored_excuse_and_redaction(folder: Path, managed: Managed) -> None:
     excused = ask(folder, "jobs", "show", EXCUSED, "--json").document
     excuse = {"at": managed.excused, "by": "operator", "job": EXCUSED, "reason": "planned work"}
@@ -361,7 +388,9 @@ def check_open_job_commands(folder: Path) -> None:
     assert shown["marks"] == ["CLOSED"]
 
 
-@pytest.mark.parametrize("version", SAMPLES)
+@pytest.mark.parametrize(
+    "version", [pytest.param(name, marks=() if name == LAST_RELEASE else pytest.mark.release) for name in SAMPLES]
+)
 def test_released_store_opens_intact_and_its_services_resume(version: str, outside_data: Path, tmp_path: Path) -> None:
     """The drill report of a sample needs no server: see `tests/unit/released/test_released_drill.py`."""
     sample = SAMPLES[version]
@@ -376,6 +405,8 @@ def test_released_store_opens_intact_and_its_services_resume(version: str, outsi
             check_stored_report(tmp_path, stored, sample.managed)
             check_stored_series(tmp_path, sample.managed)
             check_stored_excuse_and_redaction(tmp_path, sample.managed)
+        if sample.fold_version >= 5:
+            check_stored_series_of_version_5(tmp_path, stored)
         if has_source := "sources.json" in sample.lists:
             with (stack.stacks / "current.toml").open("a") as config:
                 config.write(SETTINGS)
@@ -423,7 +454,7 @@ def test_released_store_opens_intact_and_its_services_resume(version: str, outsi
         stack.run("down", "--delete")
 
 
-@pytest.mark.parametrize("version", ["5c6b0b2b", "53d7e4ed", "13ee16f7"])
+@pytest.mark.parametrize("version", ["5c6b0b2b", "53d7e4ed", "13ee16f7", "17e79ca2"])
 def test_a_released_archive_verifies(version: str, outside_data: Path, tmp_path: Path) -> None:
     with tarfile.open(outside_data / "stored" / version / "archive.tgz") as packed:
         packed.extractall(tmp_path, filter="data")
@@ -431,3 +462,27 @@ def test_a_released_archive_verifies(version: str, outside_data: Path, tmp_path:
     assert found["ok"]
     (stream,) = found["streams"]
     assert [row["ok"] and row["entries"] > 0 for row in stream["partitions"]] == [True, True]
+
+
+def test_a_released_backup_is_restored_and_its_site_continues(outside_data: Path, tmp_path: Path) -> None:
+    stored = outside_data / "stored" / "17e79ca2"
+    with tarfile.open(stored / "backup.tgz") as packed:
+        packed.extractall(tmp_path, filter="data")
+    folder = tmp_path / "site"
+    folder.mkdir()
+    assert ask(folder, "verify", "--archive", str(tmp_path / "backup"), "--json").document["ok"]
+    ask(folder, "restore", str(tmp_path / "backup"), "--old-site-stopped")
+    old = json.loads((stored / "backup-jobs.json").read_text())["jobs"]
+    with local_site(folder, tmp_path, "--private") as site:
+        sign_in(site, folder)
+        for job in old:
+            site.shows(job["key"], job["outcome"])
+
+        def listed() -> list[dict[str, Any]]:
+            return ask(folder, "jobs", "list", "--limit", "0", "--json").document["jobs"]
+
+        assert lacking(old, until(lambda: len(jobs := listed()) == len(old) and jobs, "the restored jobs")) == []
+        assert "export" in ask(folder, "contracts", "list").out
+        site.send(NEW, "SUCCEEDED")
+        site.shows(NEW, "SATISFIED")
+        assert ask(folder, "verify", "--json").document["ok"]

@@ -14,7 +14,7 @@ from support.tree import ROOT
 
 __all__ = ["LAST_RELEASE", "start_released", "unpack_source"]
 
-LAST_RELEASE = "13ee16f7"
+LAST_RELEASE = "17e79ca2"
 
 
 def unpack_source(commit: str, folder: Path, *more: str) -> Path:

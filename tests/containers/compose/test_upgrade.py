@@ -12,10 +12,10 @@ from finality.core.log.genesis import FOLD_VERSION
 from support.engine.engine import Engine
 from support.engine.load import Load
 from support.engine.project import SERVICES, Project, running
-from support.released_source import unpack_source
+from support.released_source import LAST_RELEASE, unpack_source
 
 pytestmark = pytest.mark.release
-RELEASES = ("2a43e19", "13ee16f7")  # the first release, which CI covers, and the latest one before this version
+RELEASES = ("2a43e19", LAST_RELEASE)
 OLD_IMAGE = "finality:old"
 OLD_CONFIG = "tests/support/engine/released.yaml"
 WITHOUT_PAGE = "tests/support/engine/without_page.yaml"
@@ -40,7 +40,7 @@ class Release(NamedTuple):
 
 TRAITS = {
     "2a43e19": Release("0.1.0.dev0", has_health_endpoint=False, has_known_crash=True),
-    "13ee16f7": Release("1.1.0", has_health_endpoint=True, has_known_crash=False),
+    "17e79ca2": Release("1.2.0", has_health_endpoint=True, has_known_crash=False),
 }
 
 

@@ -10,7 +10,7 @@ OLD = "acme/canonical/prod/nightly/1"
 NEW = "acme/canonical/prod/nightly/2"
 
 
-@pytest.mark.parametrize("release", ["5c6b0b2b", "53d7e4ed"])  # tests/serve has the test of the last release.
+@pytest.mark.parametrize("release", ["5c6b0b2b", "53d7e4ed", "13ee16f7"])  # tests/serve has the last release.
 def test_runs_of_an_earlier_release_survive_upgrade_and_restore(release, tmp_path):
     old, new, backup = (tmp_path / name for name in ("old", "new", "backup"))
     old.mkdir()

@@ -98,7 +98,7 @@ def test_an_index_of_form_5_stays_readable_for_the_previous_release_for_six_hour
 
 @pytest.mark.sqlite_only
 @pytest.mark.outside_data
-@pytest.mark.parametrize("release", ["5c6b0b2b", "53d7e4ed", "13ee16f7"])
+@pytest.mark.parametrize("release", ["5c6b0b2b", "53d7e4ed", "13ee16f7", "17e79ca2"])
 def test_the_index_of_a_release_keeps_its_runs(tmp_path, monkeypatch, outside_data, release):
     monkeypatch.setattr(compression_dictionary, "_ROLLBACK_S", 0)
     sample = outside_data / "stored" / release

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import subprocess
+import sys
 from functools import cache
 from importlib import import_module
 from inspect import signature as signature_of
@@ -17,6 +19,8 @@ from finality.api.caller_identity import EVERYBODY, authenticate
 from finality.old_names import MODULES, NAMES
 from finality.old_names.members import MEMBERS, PARAMETERS
 from finality.runtime.run_loop import CombinedLoop
+from support.released_source import LAST_RELEASE
+from support.tree import ROOT
 from support.visible import PARTS, breaking_changes, broken_calls, parameters_of, signature
 
 RECORDS = {path.stem: json.loads(path.read_text("utf-8")) for path in sorted(Path(__file__).parent.glob("*.json"))}
@@ -37,6 +41,16 @@ def test_no_breaking_changes_since_any_release(release: str, part: str) -> None:
     """New things are welcome; a wrong result that was corrected is taken from the record, with its reason."""
     assert RECORDS[release][part]
     assert list(breaking_changes(RECORDS[release][part], present(part))) == []
+
+
+@pytest.mark.slow
+@pytest.mark.outside_data
+def test_the_independent_record_of_the_last_release_holds(outside_data: Path) -> None:
+    assert LAST_RELEASE in RECORDS
+    folder = outside_data.parent / "released"
+    words = [folder / "hold.py", folder / f"{LAST_RELEASE}.json", Path(sys.executable).with_name("finality"), ROOT]
+    done = subprocess.run([sys.executable, *words], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
 
 
 @pytest.mark.parametrize("release", releases_with("modules"))
