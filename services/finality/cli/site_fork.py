@@ -58,13 +58,11 @@ def fork(
     else:
         _show(report)
         _show_commands(_open_commands(report, commands))
-    if save is not None:
-        note(
-            f"{counted(len(report['orphans']), 'record')} written to {save}, one JSON document per line, with the "
-            "bytes in base64"
-        )
     if trouble:
         raise DependencyError(f"cannot determine which records exist only at {report['from']['site']}: {trouble}")
+    if save is not None:
+        saved = counted(sum(report["sums"]["fates"].values()), "record")
+        note(f"{saved} written to {save}, one JSON document per line, with the bytes in base64")
     _judge(report, len(_open_commands(report, commands)))
 
 
@@ -148,14 +146,14 @@ def _show(report: dict[str, Any]) -> None:
     columns = ("partition", "position", f"offset at {old}", "index")
     show_table((*columns, f"records only {old}", f"entries only {old}", f"entries only {new}"), rows)
     if not report["complete"]:
+        typer.echo(f"not replicated: unknown, because {old} is unreachable")
         return
     point = report["recovery_point"]
     fates = report["sums"]["fates"]
     if any(fates.values()):
         counts = ", ".join(f"{count} {fate}" for fate, count in fates.items() if count)
-        typer.echo(
-            f"not replicated: {counted(point['records'], 'source record')} from the last {point['ms']} ms; {counts}"
-        )
+        span = "an unknown time span" if point["ms"] is None else f"the last {point['ms']} ms"
+        typer.echo(f"not replicated: {counted(point['records'], 'source record')} from {span}; {counts}")
     listed = [row for row in report["orphans"] if row["fate"] != "TICK"]
     listed.sort(key=lambda row: row["fate"] != "OPEN")
     if listed:

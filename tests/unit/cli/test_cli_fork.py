@@ -43,6 +43,17 @@ def test_text_report_lists_missing_records_and_the_recovery_command(
     assert "t/s/i/run/13 SATISFIED open" in lines
 
 
+@pytest.mark.usefixtures("_configured")
+def test_text_report_calls_the_loss_at_an_unreachable_site_unknown(monkeypatch, capsys):
+    found = report(forked(), away=True)
+    monkeypatch.setattr(site_fork, "fork_of", lambda context, epoch, keep, progress, in_order: (found, "no broker"))
+    with pytest.raises(DependencyError):
+        command_line("site")(["--config", "site.toml", "site", "fork", "--save", "x.ndjson"], standalone_mode=False)
+    printed = capsys.readouterr()
+    assert printed.out.endswith("not replicated: unknown, because primary is unreachable\n")
+    assert "0 records" not in printed.err
+
+
 @pytest.mark.parametrize(
     ("records", "text"),
     [

@@ -11,6 +11,7 @@ from finality.core.log.accept_input import Home
 from finality.core.records import COMMAND, COPY, EVENT, KIND, Out
 from finality.kafka.unread_sources import UnreadSource
 from finality.site.fork.report import Histories, ProgressLines, report_of, takeover_of
+from finality.site.fork.unreplicated_records import FATES
 from support.histories.fork_reports import GENESIS_VALUE, fates, forked, report
 from support.histories.logs import DR, PRIMARY
 from support.histories.parted import SOURCE_TOPIC, MemoryPartition, TwoSites
@@ -167,6 +168,24 @@ def test_partial_report_shows_fork_point_while_old_site_is_unreachable() -> None
     assert (half["complete"], half["orphans"], half["partitions"][0]["beyond"]) == (False, [], None)
     for name in ("position", "input_chain", "index", "chain", "copied"):
         assert half["partitions"][0][name] == whole["partitions"][0][name], name
+
+
+def test_losses_at_an_unreachable_site_are_unknown() -> None:
+    found = report(forked(), away=True)
+    assert found["fork"] is None
+    assert found["recovery_point"] == {"records": None, "ms": None}
+    assert found["sums"] == {"fates": dict.fromkeys(FATES), "outcomes": None, "unread": None}
+
+
+def test_time_span_is_unknown_if_nothing_was_replicated_since_the_last_takeover() -> None:
+    first = TwoSites.begin(GENESIS_VALUE)
+    first.copy()
+    first.plan()
+    sites = first.with_roles_swapped()
+    sites.old.ingest(0, opens=True)
+    sites.old.ingest(1)
+    sites.force()
+    assert report(sites)["recovery_point"] == {"records": 2, "ms": None}
 
 
 def test_unread_source_records_are_reported() -> None:

@@ -11,6 +11,7 @@ from finality.core.errors import DependencyError, IntegrityFault, UsageError
 from finality.core.hashing import stream_id
 from finality.core.log.control_topic import ControlLog, Numbered
 from finality.core.log.read_entries import CertifiedEntry
+from finality.core.records import Record
 from finality.kafka.client.concurrent_calls import map_concurrently
 from finality.kafka.client.read_to_end import read_to_end
 from finality.kafka.replay_dead_letters import source_topics
@@ -22,7 +23,7 @@ from finality.site.fork.report import Histories, Keep, Progress, Takeover, openi
 from finality.site.jobs import history_of
 from finality.site.open_site import KnownSites, OpenSite
 
-__all__ = ["fork_of", "newest_control", "was_planned"]
+__all__ = ["epoch_record", "fork_of", "newest_control", "was_planned"]
 
 
 def fork_of(
@@ -60,14 +61,13 @@ def fork_of(
         assert old is not None
         return unread_sources(old.kafka, old.names.group("ingest"), old.names.raw(""))
 
-    order = takeover.given[0].offset
     histories = Histories(
         site.genesis_value,
         partial(_partition_of, new),
         partial(_partition_of, old) if old is not None else None,
         now_of,
         unread,
-        next(read_to_end(site.kafka, site.names.control, 0, order, upto=order + 1)),
+        epoch_record(site, takeover),
         commands,
     )
     if keep is None:
@@ -80,6 +80,12 @@ def fork_of(
         for source in sources:
             source["topic"] = names.get(source["topic"], source["topic"])
     return report, trouble
+
+
+def epoch_record(site: OpenSite, takeover: Takeover) -> Record:
+    """Return the record of a takeover's epoch command from the control topic in which the takeover was found."""
+    offset = takeover.given[0].offset
+    return next(read_to_end(site.kafka, site.names.control, 0, offset, upto=offset + 1))
 
 
 def _partition_of(site: OpenSite, kind: str, number: int) -> KafkaPartition:

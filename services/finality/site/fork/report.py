@@ -30,7 +30,17 @@ from finality.site.fork.partition_reader import Partition
 from finality.site.fork.unreplicated_commands import find_commands
 from finality.site.fork.unreplicated_records import FATES, Beyond, Orphan, find_earlier, orphans_of
 
-__all__ = ["Histories", "Keep", "Progress", "ProgressLines", "Takeover", "opening_of", "report_of", "takeover_of"]
+__all__ = [
+    "Histories",
+    "Keep",
+    "Progress",
+    "ProgressLines",
+    "Takeover",
+    "opening_of",
+    "report_of",
+    "takeover_of",
+    "time_of",
+]
 
 Keep = Callable[[Orphan, Record], None]
 Progress = Callable[[int, int], None]  # It receives the number of compared partitions and their total.
@@ -71,7 +81,7 @@ class _Part(NamedTuple):
     beyond: Beyond | None = None
     told: Sequence[DivergedOutcome] = ()
     outcomes: int = 0
-    lag_ms: int = 0
+    lag_ms: int | None = None
 
 
 def takeover_of(genesis: bytes, commands: Sequence[Numbered], epoch: int = 0) -> Takeover:
@@ -104,6 +114,7 @@ def report_of(
 ) -> dict[str, Any]:
     """Build the fork report; see `schemas/cli/site-fork.json`.
 
+    While the old site is unreachable, every figure that needs it is None.
     `keep` receives each record that only the old site has. `each` runs the comparison of every partition, like `map`.
     Raises `Failed` while a partition has no leader in that epoch, and `IntegrityFault` if sites or logs disagree.
     """
@@ -123,29 +134,34 @@ def report_of(
     forced = dict(histories.order.headers).get(FORCED)
     planned = all(part.row["planned"] for part in parts)
     fates = sum([row.fates for row in beyond], Counter[str]())
+    lags_ms = [part.lag_ms for part in parts if part.lag_ms is not None]
+
+    def known(value: int) -> int | None:
+        return value if histories.old is not None else None
+
     return {
         "epoch": takeover.epoch,
         "kind": "planned" if planned else "forced",
         "from": old._asdict(),
         "to": new._asdict(),
         "ordered": {
-            "at": _time(histories.order.timestamp),
+            "at": time_of(histories.order.timestamp),
             "fenced": (forced or b"").decode("utf-8", "replace") or None,
         },
         "complete": histories.old is not None,
-        "fork": any(row.counted for row in beyond),
+        "fork": known(any(row.counted for row in beyond)),
         "partitions": [part.row for part in parts],
         "orphans": [_orphan_row(orphan) for row in beyond for orphan in row.listed],
         "outcomes": [_told_row(partition, row) for partition, part in enumerate(parts) for row in part.told],
         "unread": [row._asdict() for row in unread],
         "sums": {
-            "fates": {fate: fates[fate] for fate in FATES},
-            "outcomes": sum(part.outcomes for part in parts),
-            "unread": sum(row.last - row.first + 1 for row in unread),
+            "fates": {fate: known(fates[fate]) for fate in FATES},
+            "outcomes": known(sum(part.outcomes for part in parts)),
+            "unread": known(sum(row.last - row.first + 1 for row in unread)),
         },
         "recovery_point": {
-            "records": sum(row.sourced for row in beyond),
-            "ms": max((part.lag_ms for part in parts), default=0),
+            "records": known(sum(row.sourced for row in beyond)),
+            "ms": max(lags_ms) if len(lags_ms) == total else None,
         },
     }
 
@@ -202,7 +218,9 @@ def _part_of(takeover: Takeover, histories: Histories, partition: int, keep: Kee
         "old_entries": max(0, shared.old - shared.number),
         "new_entries": max(0, shared.new - shared.number),
     }
-    return _Part(row, beyond, told, outcomes, max(0, beyond.last_at - found.at) if found.at >= 0 else 0)
+    if found.at < 0:  # Nothing was copied, so no record shows since when the new site is behind.
+        return _Part(row, beyond, told, outcomes, None if beyond.counted else 0)
+    return _Part(row, beyond, told, outcomes, max(0, beyond.last_at - found.at))
 
 
 def _told_row(partition: int, row: DivergedOutcome) -> dict[str, Any]:
@@ -211,7 +229,8 @@ def _told_row(partition: int, row: DivergedOutcome) -> dict[str, Any]:
     return {**place, "outcome": row.outcome, "now": now, "verdict": row.verdict}
 
 
-def _time(at_ms: int) -> str:
+def time_of(at_ms: int) -> str:
+    """Format a record's timestamp as fork reports show it."""
     return rfc3339(max(at_ms, 0) * 10**6, "milliseconds")
 
 
@@ -228,7 +247,7 @@ def _orphan_row(orphan: Orphan) -> dict[str, Any]:
         "source": source,
         "length": orphan.length,
         "sha256": orphan.sha256,
-        "at": _time(orphan.at),
+        "at": time_of(orphan.at),
         "counted": orphan.counted,
         "fate": orphan.fate,
         "position": orphan.position or None,

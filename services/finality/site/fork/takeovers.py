@@ -6,8 +6,11 @@ from typing import Any
 
 from finality.core.errors import FinalityError
 from finality.core.log.commands import decode_command
+from finality.core.log.control_topic import ControlLog
 from finality.settings import Context
-from finality.site.fork.query_sites import fork_of, newest_control
+from finality.site.fork.query_sites import epoch_record, fork_of, newest_control
+from finality.site.fork.report import takeover_of, time_of
+from finality.site.open_site import OpenSite
 
 __all__ = ["takeovers_of"]
 
@@ -15,26 +18,36 @@ __all__ = ["takeovers_of"]
 def takeovers_of(context: Context, most: int) -> list[dict[str, Any]]:
     """Return the latest takeovers, newest first. Raises `DependencyError` if no site is reachable.
 
-    If `trouble` is not empty, it explains why `not_copied`, `owed`, `changed` and perhaps `planned` are None.
+    If `trouble` is not empty, it explains why `not_copied`, `owed` and `changed` are None. `changed` is also None if
+    the fork report has more outcomes than it lists.
     """
     if len(context.sites) < 2:
         return []
-    _, control = newest_control(context)
+    site, control = newest_control(context)
     commands = [decode_command(row.value) for row in control.commands]
     epochs = [command.epoch for command in commands if command is not None and command.op == "epoch"]
-    return [_row_of(context, epoch) for epoch in reversed(epochs[-most:])]
+    return [_row_of(context, site, control, epoch) for epoch in reversed(epochs[-most:])]
 
 
-def _row_of(context: Context, epoch: int) -> dict[str, Any]:
-    row = dict.fromkeys(("at", "old", "new", "planned", "not_copied", "owed", "changed"))
+def _row_of(context: Context, site: OpenSite, control: ControlLog, epoch: int) -> dict[str, Any]:
+    """Describe one takeover. The control topic of any site shows when and how it was requested."""
+    takeover = takeover_of(site.genesis_value, control.commands, epoch)
+    row: dict[str, Any] = {
+        "epoch": epoch,
+        "old": takeover.sides.old.site,
+        "new": takeover.sides.new.site,
+        "planned": epoch not in control.forced,
+        **dict.fromkeys(("at", "not_copied", "owed", "changed")),
+    }
     try:
+        row["at"] = time_of(epoch_record(site, takeover).timestamp)
         report, trouble = fork_of(context, epoch)
     except FinalityError as error:
-        return {"epoch": epoch, **row, "trouble": str(error)}
-    row |= {"at": report["ordered"]["at"], "old": report["from"]["site"], "new": report["to"]["site"]}
+        return {**row, "trouble": str(error)}
     row["planned"] = report["kind"] == "planned"
     if report["complete"]:
         row["not_copied"] = report["recovery_point"]["records"]
         row["owed"] = report["sums"]["fates"]["OPEN"] + report["sums"]["unread"]
+    if len(report["outcomes"]) == report["sums"]["outcomes"]:
         row["changed"] = sum(told["verdict"] != "same" for told in report["outcomes"])
-    return {"epoch": epoch, **row, "trouble": trouble}
+    return {**row, "trouble": trouble}

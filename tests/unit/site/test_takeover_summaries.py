@@ -1,0 +1,47 @@
+"""The rows of `/api/v1/takeovers` state what the reachable sites know, and leave the rest unknown."""
+
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pytest
+
+from finality.core.errors import DependencyError
+from finality.site.fork import query_sites, takeovers
+from support.histories.fork_reports import GENESIS_VALUE, forked, report
+
+REQUEST = {"epoch": 2, "at": "2023-11-14T22:13:20.000Z", "old": "primary", "new": "dr", "planned": False}
+UNKNOWN = {"not_copied": None, "owed": None, "changed": None}
+
+
+@pytest.fixture
+def row_with(monkeypatch):
+    """Return a function that summarizes the failover of `forked`, given the result or the error of `fork_of`."""
+    sites = forked()
+    control = SimpleNamespace(commands=sites.commands, forced={2})
+    monkeypatch.setattr(takeovers, "newest_control", lambda context: (Mock(genesis_value=GENESIS_VALUE), control))
+    monkeypatch.setattr(query_sites, "read_to_end", lambda *arguments, upto: iter([sites.order]))
+
+    def summarize(result):
+        monkeypatch.setattr(takeovers, "fork_of", Mock(side_effect=[result]))
+        (row,) = takeovers.takeovers_of(SimpleNamespace(sites=("primary", "dr")), 5)
+        return row
+
+    return summarize
+
+
+def test_losses_are_counted_if_both_sites_respond(row_with):
+    assert row_with((report(forked()), "")) == {**REQUEST, "not_copied": 2, "owed": 2, "changed": 2, "trouble": ""}
+
+
+def test_losses_are_unknown_while_the_old_site_is_unreachable(row_with):
+    assert row_with((report(forked(), away=True), "no broker")) == {**REQUEST, **UNKNOWN, "trouble": "no broker"}
+
+
+def test_time_sites_and_kind_are_known_while_the_new_site_is_unreachable(row_with):
+    assert row_with(DependencyError("no broker")) == {**REQUEST, **UNKNOWN, "trouble": "no broker"}
+
+
+def test_changed_outcomes_are_not_counted_from_a_shortened_list(row_with):
+    found = report(forked())
+    del found["outcomes"][1:]
+    assert row_with((found, ""))["changed"] is None
