@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from finality.core.records import COPY, Record, decode_copy
 from finality.kafka.client.connection import KafkaSettings
-from finality.kafka.client.read_to_end import last_records
+from finality.kafka.client.read_to_end import last_records, read_to_end
 
 __all__ = ["Lag", "copy_lag"]
 
@@ -22,7 +22,8 @@ class Lag(NamedTuple):
     """The replication lag of one partition. A field is None if it cannot be determined.
 
     `place` is the position of the last copied record, or 0. `size` is in bytes, estimated from the source's last
-    records. `age_ms` is the time between the source's last record and the last copied one.
+    records. `age_ms` is the time between the source's last record and the last copied one, or the source's first
+    one if nothing was copied.
     """
 
     place: int | None
@@ -40,7 +41,8 @@ def copy_lag(source: KafkaSettings, target: KafkaSettings, names: tuple[str, str
         return Lag(0, 0, 0, 0)
     end = last[-1].offset + 1  # Neither topic has transactions, so its last offset holds a record.
     if not there:
-        return Lag(0, end, end * _mean(last), last[-1].timestamp - last[0].timestamp)
+        first = next(read_to_end(source, names[0], partition), last[0])
+        return Lag(0, end, end * _mean(last), max(0, last[-1].timestamp - first.timestamp))
     if not copied:
         return Lag(None, None, None, max(0, last[-1].timestamp - there[-1].timestamp))
     newest, mark = max(copied, key=lambda row: row[1][0])
