@@ -18,10 +18,12 @@ __all__ = ["failover"]
 _ROUNDS = 3
 _SCENARIOS = {"primary-killed": "A failover after the active site was killed", "planned": "A switchover and a failback"}
 _FIGURES = {
-    "fault_ms": ("from the failure to the command", "ms"),
+    "recovery_ms": ("from the failure or the switchover's start until every partition has certified (RTO)", "ms"),
+    "fault_ms": ("from the failure to the start of the command", "ms"),
     "led_ms": ("from the command until every partition has a leader", "ms"),
     "certified_ms": ("from the command until every partition has certified a result", "ms"),
-    "missed_ms": ("input that had not been replicated (RPO)", "ms"),
+    "stranded_ms": ("time span of the records that only the old site had (RPO)", "ms"),
+    "stranded": ("records that only the old site had", "records"),
     "missed": ("input records that had not been replicated", "records"),
     "unread": ("source records that had not been ingested", "records"),
 }
@@ -50,8 +52,6 @@ def _table(scenario: str) -> Table:
     for figure, (name, unit) in _FIGURES.items():
         if values := [takeover[figure] for takeover in takeovers if takeover[figure] is not None]:
             rows.append(_row(name, unit, values))
-    if times := [one["fault_ms"] + one["certified_ms"] for one in takeovers if one["fault_ms"]]:
-        rows.append(_row("from the failure until every partition has certified a result (RTO)", "ms", times))
     notified = [goal["found"] for report in reports for goal in report["goals"] if goal["figure"] == "notified_ms"]
     assert None not in notified, "a job that failed during the drill was not notified"
     return Table(_SCENARIOS[scenario], [*rows, _row("until a job that failed meanwhile was notified", "ms", notified)])

@@ -17,6 +17,7 @@ from finality.kafka.client.read_to_end import end_offsets
 from finality.kafka.setup.whole_namespace import group_names, remove_namespace, topic_names
 from finality.lab.stack import Stack
 from support.cases.drill_proof import assert_report_verifies, assert_tampering_is_detected
+from support.cases.drill_stopwatch import timed_failover
 from support.cases.site_case import SiteCase
 from support.cases.workload import Workload, borg_rows
 from support.command import faults_of, finality
@@ -54,20 +55,38 @@ def drilled(folder: Path, *words: object) -> tuple[dict[str, Any], Path]:
     return report, folder / done.document["folder"]
 
 
-@pytest.mark.parametrize(
-    "name", [pytest.param(one, marks=() if one == IN_CI else pytest.mark.release) for one in shipped()]
-)
+def test_the_report_agrees_with_a_recovery_time_that_was_measured_from_outside(tmp_path: Path) -> None:
+    with timed_failover(tmp_path / ".finality" / "drills" / "runs", partitions=2) as outside:
+        report, folder = drilled(tmp_path, small(IN_CI, tmp_path), "--stack")
+    (failover,) = report["takeovers"]
+    assert None not in (outside.fault_s, outside.command_s, outside.recovered_s), vars(outside)
+    assert failover["recovery_ms"] == pytest.approx(1000 * (outside.recovered_s - outside.fault_s), abs=500)
+    assert failover["certified_ms"] == pytest.approx(1000 * (outside.recovered_s - outside.command_s), abs=500)
+    assert failover["command_at"] < failover["epoch_at"]
+    found = {row["figure"]: row["found"] for row in report["goals"]}
+    assert found["recovery_ms"] == failover["recovery_ms"]
+    assert found["stranded"] == failover["missed"] + failover["unread"]
+    nothing_is_lost_and_the_report_verifies(folder, report, tmp_path)
+    assert finality("drills", "key", folder=tmp_path).out.strip() == report["key"]
+    changes_are_found(folder, report, tmp_path)
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("name", [name for name in shipped() if name != IN_CI])
 def test_drill_meets_its_goals_and_its_report_verifies_by_public_key(name: str, tmp_path: Path) -> None:
     report, folder = drilled(tmp_path, small(name, tmp_path), "--stack")
+    nothing_is_lost_and_the_report_verifies(folder, report, tmp_path)
+
+
+def nothing_is_lost_and_the_report_verifies(folder: Path, report: dict[str, Any], tmp_path: Path) -> None:
+    """These checks apply to every shipped scenario."""
+    assert None not in [row["recovery_ms"] for row in report["takeovers"]]
     assert (report["lost"], report["equal"]) == (0, True)
     assert report["load"]["records"] > 500
     found = {row["figure"]: row["found"] for row in report["goals"]}
     assert found["notified_ms"] > found["unnotified"] == found["not_rerun_once"] == found["healthy_touched"] == 0
     assert list((tmp_path / ".finality" / "drills" / "runs").iterdir()) == []
     assert_report_verifies(folder, report["key"], tmp_path)
-    if name == IN_CI:
-        assert finality("drills", "key", folder=tmp_path).out.strip() == report["key"]
-        changes_are_found(folder, report, tmp_path)
 
 
 def changes_are_found(folder: Path, report: dict[str, Any], tmp_path: Path) -> None:

@@ -105,6 +105,10 @@ def test_live_switchover_and_back_gives_a_verifiable_report(
         ("primary", "dr", 0),
         ("dr", "primary", 0),
     ]
+    for row in report["takeovers"]:
+        assert row["command_at"] < row["epoch_at"]
+        assert row["led_ms"] > row["epoch_at"] - row["command_at"]
+        assert row["stranded"] == 0
     goals = {row["figure"]: row["met"] for row in report["goals"]}
     assert goals == dict.fromkeys(("missed", "lost", "doubled", "equal", "untouched", "clean", "unready"), True), report
     assert report["wrong"] is None

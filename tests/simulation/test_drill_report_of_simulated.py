@@ -8,6 +8,9 @@ from typing import Any
 
 import pytest
 
+from finality.core.log.accept_blocks import Block, decode_log_record
+from finality.features.drills.measurements import figures_of
+from finality.features.drills.topic_dumps import Raw
 from finality.lab.simulation import run
 from finality.lab.simulation.failures.plan import Fault
 from finality.lab.simulation.scheduler import MS
@@ -51,6 +54,7 @@ def report(drill: DrillFolder, site: SimulatedSite, work: Work) -> dict[str, Any
         [
             {"at": BEGAN, "do": "begin"},
             {"at": BEGAN, "do": "topics", "site": "primary", "ids": ids},
+            {"at": BEGAN + round(TAKES_OVER_AT * 1000), "do": "takeover", "to": "dr"},
             {"at": BEGAN + site.world.now // MS, "do": "end", "trouble": ""},
         ]
     )
@@ -73,8 +77,29 @@ def test_report_of_a_simulated_failover_has_correct_measurements(
     assert [found[name] for name in ("lost", "doubled", "wrong")] == [0, 0, 0]
     assert found["load"]["records"] == len(work.sends)
     assert found["load"]["jobs"] == len(work.wanted)
-    assert 0 < takeover["led_ms"] < takeover["certified_ms"]
+    assert 0 < takeover["led_ms"] < takeover["certified_ms"] == takeover["recovery_ms"]
     assert (takeover["missed"] == 0) == (kind == "planned")
     assert found["equal"] == (kind == "planned"), "a fork, and no command says that it was forced"
     drill.sign(found)
     assert check_report(tmp_path, SIGNER.key)["ok"]
+
+
+def test_a_failover_has_no_recovery_time_until_every_partition_has_certified(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    drill = DrillFolder(tmp_path)
+    found = report(drill, *played("cut", monkeypatch))
+    raw = Raw(tmp_path)
+    control = list(raw.rows("dr", "control.ndjson.gz"))
+    drill.rows("dr/control.ndjson.gz", [[*row[:5], [*row[5], ["fn-forced", ""]]] for row in control])
+    log = [(record, decode_log_record(record.value)) for record in raw.records("dr", "log")]
+    kept = [record for record, row in log if record.partition or not (isinstance(row, Block) and row.epoch == 2)]
+    drill.topic("dr", "log", kept)
+    folder = Folder(tmp_path)
+    folder.list_raw()
+    [takeover] = compute(folder, [])["takeovers"]
+    assert takeover["partitions"][1]["certified_ms"] > 0
+    assert takeover["led_ms"] > 0
+    assert takeover["certified_ms"] is takeover["recovery_ms"] is None
+    journal = list(folder.rows("raw/journal.ndjson"))
+    assert figures_of(raw, journal, None, (BEGAN, found["ended"]))["takeovers"] == [takeover]

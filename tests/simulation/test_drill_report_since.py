@@ -102,6 +102,7 @@ def written(path: Path, site: SimulatedSite, blocks: int) -> tuple[DrillFolder, 
         if blocks:
             journal.append({"at": BEGAN, "do": "since", "site": name, "partitions": [row for row, _ in cuts]})
     journal.append({"at": BEGAN, "do": "topics", "site": "primary", "ids": {topic: f"id-{topic}" for topic in RAW}})
+    journal.append({"at": BEGAN + 5_000, "do": "takeover", "to": "dr"})
     journal.append({"at": BEGAN + site.world.now // MS, "do": "end", "trouble": ""})
     drill.journal(journal)
     return drill, journal
@@ -127,6 +128,7 @@ def test_partial_history_gives_the_same_failover_report(played: SimulatedSite, t
     part = checked(drill.path)
     assert {name: part[name] for name in told} == {name: whole[name] for name in told}
     assert (part["equal"], part["lost"], len(part["takeovers"]), part["wrong"]) == (True, 0, 1, None)
+    assert part["takeovers"][0]["recovery_ms"] > 0
     assert 0 < part["load"]["records"] < whole["load"]["records"]
     assert [row["figure"] for row in part["goals"]] == ["lost", "doubled", "equal", "untouched", "clean"]
     own = figures_of(Raw(drill.path), journal, None, (journal[0]["at"], journal[-1]["at"]))

@@ -35,7 +35,7 @@ _VOLATILE = (
     (re.compile(r"\b[0-9a-f]{16}…"), "‹hash›…"),
     (re.compile(r"\b\d+(\.\d+)? s\b"), "‹time›"),
     (re.compile(r"\b\d+ ms\b"), "‹time›"),
-    (re.compile(r"\brecords not replicated: \d+"), "records not replicated: ‹n›"),
+    (re.compile(r"\bonly at the old site: \d+"), "only at the old site: ‹n›"),
     (re.compile(r"\b\d{8}T\d{6}-"), "‹time›-"),
     (re.compile(r"[\d,]+ events/s"), "‹rate› events/s"),
     (re.compile(r"[\d,]+ entries in"), "‹n› entries in"),  # Duplicates from ingest may add a digest.

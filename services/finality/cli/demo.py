@@ -17,7 +17,7 @@ import typer
 
 from finality.cli.demo_dashboard import ExampleSite, start_example_site
 from finality.cli.drills import OUT as DRILLS
-from finality.cli.drills import verify_command
+from finality.cli.drills import recovery_line, verify_command
 from finality.cli.output import show_table
 from finality.cli.progress import Bar
 from finality.cli.stack import DIRECTORY, ended_by_signals
@@ -29,6 +29,7 @@ from finality.core.plurals import counted
 from finality.core.records import Record
 from finality.features.contracts.apply import apply_contract
 from finality.features.drills.lifecycle import conduct
+from finality.features.drills.measurements import OF_TAKEOVERS
 from finality.kafka.client.read_to_end import read_to_end
 from finality.kafka.client.reader import KafkaReader
 from finality.lab.demo import SERVICES, SHOWN_JOB, Demo, DemoPorts, Marks, Report, packaged
@@ -133,20 +134,18 @@ def _lose_a_site() -> dict[str, Any]:
     typer.echo("\nNext is a failover drill: the active site is killed under load. It takes about a minute.")
     with Bar("drill") as bar:
         document, folder = conduct(_DRILL, None, "", DRILLS, None, lambda line: bar.show(0, line), bar.show)
-    (takeover,) = document["takeovers"] or [dict.fromkeys(("fault_ms", "certified_ms", "missed", "missed_ms"))]
+    (takeover,) = document["takeovers"] or [dict.fromkeys(OF_TAKEOVERS)]
     report = folder / "report.html"
-    served = takeover["certified_ms"]
-    typer.echo(
-        f"failover {'nothing was certified' if served is None else f'certified again {served} ms after the command'}; "
-        f"records not replicated: {takeover['missed']}, lost: {document['lost']}"
-    )
+    lost = "unknown" if document["lost"] is None else document["lost"]
+    typer.echo(f"failover {recovery_line(takeover)}, lost: {lost}")
     typer.echo(f"report   {report}\n         {verify_command(document, folder)}")
     return {
         "drill": {
+            "rto_s": _in_seconds(takeover["recovery_ms"]),
             "rto_kill_to_command_s": _in_seconds(takeover["fault_ms"]),
-            "rto_command_to_certified_s": _in_seconds(served),
-            "rpo_records": takeover["missed"],
-            "rpo_ms": takeover["missed_ms"],
+            "rto_command_to_certified_s": _in_seconds(takeover["certified_ms"]),
+            "rpo_records": takeover["stranded"],
+            "rpo_ms": takeover["stranded_ms"],
             "equal": document["equal"],
             "report": str(report),
         }

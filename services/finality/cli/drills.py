@@ -14,12 +14,12 @@ from finality.cli.output import AsJson, show_json, show_table
 from finality.cli.progress import Bar
 from finality.cli.stack import ended_by_signals
 from finality.core.errors import Failed, IntegrityFault, UsageError
-from finality.features.drills.past_reports import REPORTS, WATCHED, past_drills
+from finality.features.drills.past_reports import REPORTS, past_drills
 from finality.runtime.stderr_messages import note
 from finality.settings import Context
 from finality.verify.drill_report import check_report
 
-__all__ = ["OUT", "app", "run_for_real", "verify_command"]
+__all__ = ["OUT", "app", "recovery_line", "run_for_real", "verify_command"]
 
 OUT = REPORTS
 app = typer.Typer(no_args_is_help=True, help="Run failover drills and verify their signed reports.")
@@ -48,15 +48,13 @@ def list_drills(ctx: typer.Context, out: Out = OUT, json: AsJson = False) -> Non
                 datetime.fromtimestamp(row["at"] / 1000, UTC).strftime("%Y-%m-%d %H:%M"),
                 f"{row['scenario']}{' (real)' if row['real'] else ''}",
                 row["verdict"],
-                *("unknown" if row[name] is None else row[name] for name in WATCHED),
+                *("unknown" if row[name] is None else row[name] for name in ("recovery_ms", "stranded")),
                 ", ".join(row["worse"]),
                 row["report"],
             )
             for row in rows
         ]
-        show_table(
-            ("began (UTC)", "scenario", "verdict", "certified after ms", "not replicated", "worse", "report"), table
-        )
+        show_table(("began (UTC)", "scenario", "verdict", "recovery ms", "stranded records", "worse", "report"), table)
 
 
 @app.command()
@@ -111,11 +109,18 @@ def run(
         raise Failed(f"{document['trouble'] or f'missed: {missed}'}; see {folder / 'report.html'}")
 
 
+def recovery_line(takeover: dict[str, Any]) -> str:
+    """Describe the recovery time and the recovery point of one takeover in a report."""
+    start = "the command's start" if takeover["fault_ms"] is None else "the fault"
+    recovery_ms = takeover["recovery_ms"]
+    recovery = "recovery time unknown" if recovery_ms is None else f"recovered {recovery_ms} ms after {start}"
+    stranded = "unknown" if takeover["stranded"] is None else takeover["stranded"]
+    return f"{recovery}; records only at the old site: {stranded}"
+
+
 def _show(document: dict[str, Any], folder: Path) -> None:
     for row in document["takeovers"]:
-        served = "nothing was certified" if row["certified_ms"] is None else f"certified after {row['certified_ms']} ms"
-        missed = "unknown" if row["missed"] is None else f"{row['missed']:,}"
-        typer.echo(f"{row['from']} to {row['to']}, {row['kind']}: {served}; records not replicated: {missed}")
+        typer.echo(f"{row['from']} to {row['to']}, {row['kind']}: {recovery_line(row)}")
     show_table(
         ("goal", "at most", "found", "verdict"),
         [
@@ -162,6 +167,11 @@ def verify(
         note(
             f"{document['report']}: the signature, files and all results are correct; its verdict is "
             f"{document['verdict']!r}"
+        )
+    if document["format"] == 1:
+        note(
+            "this report has format 1: its led_ms and certified_ms omit the command's start-up and checks, and its "
+            "missed omits unread records; after a failover, the recovery time is fault_ms plus certified_ms"
         )
     if document["differences"]:
         first = document["differences"][0]

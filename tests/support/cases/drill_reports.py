@@ -24,15 +24,20 @@ def takeover(number: int = 1, after_ms: int = 20_000, partitions: int = 8, **oth
         "epoch": number + 1,
         "generation": number + 1,
         "command_at": START_MS + after_ms,
+        "epoch_at": START_MS + after_ms + 250,
         "fault_ms": 8_250,
         "led_ms": max((row["led_ms"] for row in rows), default=None),
         "certified_ms": max((row["certified_ms"] for row in rows), default=None),
         "missed": 132,
         "missed_ms": 410,
         "unread": 17,
+        "stranded": 149,
+        "stranded_ms": 465,
         "partitions": rows,
+        **other,
     }
-    return {**made, **other}
+    certified_ms = made["certified_ms"]
+    return {**made, "recovery_ms": certified_ms and (made["fault_ms"] or 0) + certified_ms}
 
 
 def report(length_s: int = 60, takeovers: Sequence[Mapping[str, Any]] | None = None, **other: Any) -> dict[str, Any]:
@@ -50,11 +55,11 @@ def report(length_s: int = 60, takeovers: Sequence[Mapping[str, Any]] | None = N
             rates[site]["certified"].append(rate * 4 // 5)
     goals = [goal(name, 0, 0) for name in ("lost", "doubled", "wrong", "equal", "untouched", "clean")]
     if commands:
-        slowest = max(row["certified_ms"] or 0 for row in commands)
-        goals = [goal("certified_ms", 5_000, slowest), goal("missed", 1_000, 132), *goals]
+        slowest = max(row["recovery_ms"] or 0 for row in commands)
+        goals = [goal("recovery_ms", 30_000, slowest), goal("stranded", 1_000, 149), *goals]
     faults = [row["command_at"] - row["fault_ms"] for row in commands if row["fault_ms"] is not None]
     made = {
-        "format": 1,
+        "format": 2,
         "id": "2026-09-21-site-killed",
         "scenario": {
             "name": "site-killed",
@@ -116,6 +121,7 @@ def _broken() -> dict[str, Any]:
     goals = [goal(name, 0, None) for name in unknown]
     why = "site west: no partition was led within 120 s of the command; see raw/journal.ndjson"
     lost = takeover(led_ms=None, certified_ms=None, missed=None, missed_ms=None, unread=None)
+    lost |= {"stranded": None, "stranded_ms": None}
     lost["partitions"] = [{"partition": row, "led_ms": None, "certified_ms": None} for row in range(8)]
     return report(150, verdict="broken", trouble=why, goals=goals, takeovers=[lost], partitions=[], **unknown)
 
@@ -153,9 +159,8 @@ def _real(**ground: Any) -> dict[str, Any]:
 
 def _there_and_back() -> dict[str, Any]:
     back = {"from": "west", "to": "east"}
-    kinds = [
-        {"kind": "planned", "fault_ms": None, "missed": 0, "missed_ms": 0, "unread": 0, **way} for way in ({}, back) * 2
-    ]
+    nothing = dict.fromkeys(("missed", "missed_ms", "unread", "stranded", "stranded_ms"), 0)
+    kinds = [{"kind": "planned", "fault_ms": None, **nothing, **way} for way in ({}, back) * 2]
     return report(3600, [takeover(number, 840_000 * number, **kind) for number, kind in enumerate(kinds, 1)])
 
 

@@ -16,7 +16,7 @@ __all__ = ["SIGNER", "DrillFolder"]
 
 SIGNER: Signer = signers_of(["drill"])["drill"]
 REPORT_HEADER = {
-    "format": 1,
+    "format": 2,
     "id": "2026-01-02-lost-site",
     "scenario": {"name": "lost-site", "title": "A site is lost", "text": "goals: …\n"},
     "version": "1",

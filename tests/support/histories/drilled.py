@@ -47,8 +47,9 @@ def build_drill(path: Path) -> tuple[DrillFolder, dict[str, Any]]:
             {"at": START_MS, "do": "settings", "site": "primary", "values": {"min.insync.replicas": "2", "a": "1"}},
             {"at": START_MS + 1, "do": "topics", "site": "primary", "ids": {"raw.a": SOURCE_TOPIC}},
             {"at": START_MS + 140, "do": "kill", "what": "primary", "fault": True},
-            {"at": _FORCED_AT - 1, "do": "takeover", "to": "dr", "kind": "forced"},
+            {"at": _FORCED_AT - 8, "do": "takeover", "to": "dr", "kind": "forced"},
             {"at": START_MS + 300, "do": "start", "what": "primary"},
+            {"at": _BACK_AT - 60, "do": "failback", "to": "primary", "kind": "planned"},
             {"at": START_MS + 2_000, "do": "around", "when": "after", "site": "dr", "seen": {"topics": ["orders"]}},
             {"at": START_MS + 2_000, "do": "left", "site": "dr", "names": []},
             {"at": START_MS + 2_100, "do": "end", "trouble": ""},
@@ -96,8 +97,8 @@ def _a_second_later(records: Iterable[Record]) -> list[Record]:
 
 def _expected_metrics(chain: str) -> dict[str, Any]:
     """The expected values, given that each service writes every ten milliseconds and the logs are a second late."""
-    first = {"led_ms": 900, "certified_ms": 910}  # records 5 and 6 of the log at `dr`
-    second = {"led_ms": 710, "certified_ms": 720}  # records 11 and 12 at `primary`
+    first = {"led_ms": 908, "certified_ms": 918}  # records 5 and 6 of the log at `dr`
+    second = {"led_ms": 770, "certified_ms": 780}  # records 11 and 12 at `primary`
     zero = {"wanted": 0, "found": 0, "met": True}
     return {
         "began": START_MS,
@@ -105,7 +106,7 @@ def _expected_metrics(chain: str) -> dict[str, Any]:
         "verdict": "met",
         "trouble": "",
         "goals": [
-            {"figure": "certified_ms", "wanted": 10_000, "found": 910, "met": True},
+            {"figure": "certified_ms", "wanted": 10_000, "found": 918, "met": True},
             {"figure": "missed", "wanted": 5, "found": 2, "met": True},
             *[{"figure": name, **zero} for name in ("lost", "doubled", "wrong", "equal", "untouched", "clean")],
         ],
@@ -116,13 +117,15 @@ def _expected_metrics(chain: str) -> dict[str, Any]:
         "takeovers": [
             {
                 **{"epoch": 2, "kind": "forced", "from": "primary", "to": "dr", "generation": 1},
-                **{"command_at": _FORCED_AT, "fault_ms": 10, "missed": 2, "missed_ms": 20, "unread": 1},
+                **{"command_at": _FORCED_AT - 8, "epoch_at": _FORCED_AT, "fault_ms": 2, "recovery_ms": 920},
+                **{"missed": 2, "missed_ms": 20, "unread": 1, "stranded": 3, "stranded_ms": 20},
                 **first,
                 "partitions": [{"partition": 0, **first}],
             },
             {
                 **{"epoch": 3, "kind": "planned", "from": "dr", "to": "primary", "generation": 2},
-                **{"command_at": _BACK_AT, "fault_ms": None, "missed": 0, "missed_ms": 0, "unread": 0},
+                **{"command_at": _BACK_AT - 60, "epoch_at": _BACK_AT, "fault_ms": None, "recovery_ms": 780},
+                **{"missed": 0, "missed_ms": 0, "unread": 0, "stranded": 0, "stranded_ms": 0},
                 **second,
                 "partitions": [{"partition": 0, **second}],
             },

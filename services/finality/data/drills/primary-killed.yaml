@@ -1,6 +1,6 @@
 title: The site that leads is killed under load, and comes back
 rate: 1000
-goals: {certified_ms: 10000, missed: 5000}
+goals: {recovery_ms: 30000, stranded: 10000, missed: 5000}
 steps:
   - {wait: 8s, do: kill, what: first}
   - {do: takeover, kind: forced}

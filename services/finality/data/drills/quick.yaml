@@ -1,7 +1,7 @@
 title: For a first look, the site that leads is killed under a small load
 partitions: 2
 rate: 200
-goals: {certified_ms: 10000, missed: 2000}
+goals: {recovery_ms: 30000, stranded: 4000, missed: 2000}
 steps:
   - {wait: 3s, do: kill, what: first}
   - {do: takeover, kind: forced}

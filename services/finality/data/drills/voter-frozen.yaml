@@ -1,6 +1,6 @@
 title: The voters of the old site freeze, sleep through the takeover, and wake up
 rate: 500
-goals: {certified_ms: 10000, missed: 20000}
+goals: {recovery_ms: 35000, stranded: 20000}
 steps:
   - {wait: 8s, do: pause, what: first.reconciler}
   - {wait: 2s, do: takeover, kind: forced}

@@ -1,6 +1,6 @@
 title: Everything of the old site freezes, is replaced, and goes on as if nothing had happened
 rate: 500
-goals: {certified_ms: 10000, missed: 20000}
+goals: {recovery_ms: 35000, stranded: 20000}
 steps:
   - {wait: 8s, do: pause, what: first.reconciler}
   - {do: pause, what: first.ingest}

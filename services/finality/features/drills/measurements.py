@@ -23,14 +23,20 @@ from finality.features.drills.topic_dumps import Raw
 
 __all__ = ["OF_TAKEOVERS", "Ordered", "figures_of", "orders_of"]
 
-OF_TAKEOVERS = ("fault_ms", "led_ms", "certified_ms", "missed", "missed_ms", "unread")
+OF_TAKEOVERS = (
+    *("recovery_ms", "fault_ms", "led_ms", "certified_ms"),
+    *("stranded", "stranded_ms", "missed", "missed_ms", "unread"),
+)
 _MAX_WRONG = 20
 
 Outcome = tuple[str, str]
 
 
 class Ordered(NamedTuple):
-    """A takeover command from the control topics. `at` is its earliest timestamp, in ms."""
+    """An epoch record from the control topics. `at` is its earliest timestamp, in ms.
+
+    The takeover command writes it after its start-up and its checks, so `at` is not the start of the command.
+    """
 
     epoch: int
     old: Home
@@ -145,7 +151,6 @@ def figures_of(
     sites = _Sites(raw, genesis, first.partitions, span[0], since)
     ids = {row["site"]: row["ids"] for row in journal if row["do"] == "topics"}
     sources = {site: _sources(raw, site, ids.get(site, {})) for site in raw.sites()}
-    faults = [int(row["at"]) for row in journal if row.get("fault")]
     lead = orders[-1].new if orders else Home(first.site, first.generation)
     leader = sites.logs(lead)
     inputs = sites.inputs(lead)
@@ -159,7 +164,9 @@ def figures_of(
     partitions, alike = _partitions(sites, lead, [site for site in raw.sites() if site != lead.site], orders)
     return {
         "takeovers": [
-            _takeover(order, sites, sources.get(order.old.site), [at for at in faults if last < at <= order.at])
+            _takeover(
+                order, sites, sources.get(order.old.site), [row for row in journal if last < row["at"] <= order.at]
+            )
             for order, last in zip(orders, before, strict=False)
             if order.epoch > journal[0].get("epoch", 1)
         ],
@@ -197,38 +204,74 @@ def _sources(raw: Raw, site: str, ids: Mapping[str, str]) -> dict[tuple[str, int
 
 
 def _takeover(
-    order: Ordered, sites: _Sites, sources: Mapping[tuple[str, int, int], int] | None, faults: Sequence[int]
+    order: Ordered,
+    sites: _Sites,
+    sources: Mapping[tuple[str, int, int], int] | None,
+    journal: Sequence[Mapping[str, Any]],
 ) -> dict[str, Any]:
-    led = [log.led.get(order.epoch) for log in sites.logs(order.new)]
-    rows = [
-        {
-            "partition": partition,
-            "led_ms": row.led - order.at if row is not None else None,
-            "certified_ms": row.certified - order.at if row is not None and row.certified else None,
-        }
-        for partition, row in enumerate(led)
-    ]
-    certified = [row["certified_ms"] for row in rows if row["certified_ms"] is not None]
-    is_led = rows and all(row["led_ms"] is not None for row in rows)
-    missed, missed_ms = _missed(order, sites)
-    unread = None
-    if sources is not None and sites.inputs(order.old):
-        held = {source for history in sites.inputs(order.old) for row in history.rows for source in row.sources}
-        unread = sum(at <= order.at and place not in held for place, at in sources.items())
+    """Measure one takeover. `journal` has the lines between the previous epoch record and this one."""
     return {
         "epoch": order.epoch,
         "kind": "forced" if order.is_forced else "planned",
         "from": order.old.site,
         "to": order.new.site,
         "generation": order.new.generation,
-        "command_at": order.at,
-        "fault_ms": order.at - faults[-1] if faults else None,
+        **_recovery_time(order, sites, journal),
+        **_recovery_point(order, sites, sources),
+    }
+
+
+def _recovery_time(order: Ordered, sites: _Sites, journal: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
+    """Return the times of a takeover. They are unknown if the drill did not start its command."""
+    new = order.new.site
+    starts = [row["at"] for row in journal if row["do"] in ("takeover", "failback") and row["to"] == new]
+    command_at = starts[-1] if starts else order.at
+    faults = [row["at"] for row in journal if row.get("fault") and row["what"].partition(".")[0] != new]
+    fault_ms = command_at - faults[0] if starts and faults else None
+    led = [log.led.get(order.epoch) if starts else None for log in sites.logs(order.new)]
+    rows = [
+        {
+            "partition": partition,
+            "led_ms": row.led - command_at if row is not None else None,
+            "certified_ms": row.certified - command_at if row is not None and row.certified else None,
+        }
+        for partition, row in enumerate(led)
+    ]
+    certified = [row["certified_ms"] for row in rows if row["certified_ms"] is not None]
+    is_led = rows and None not in led
+    # After a failover, every partition has work to do, because the new site certifies the epoch's own entry.
+    is_recovered = is_led and len(certified) >= (len(rows) if order.is_forced else 1)
+    return {
+        "command_at": command_at,
+        "epoch_at": order.at,
+        "recovery_ms": (fault_ms or 0) + max(certified) if is_recovered else None,
+        "fault_ms": fault_ms,
         "led_ms": max(row["led_ms"] or 0 for row in rows) if is_led else None,
-        "certified_ms": max(certified) if certified else None,
-        "missed": missed,
-        "missed_ms": missed_ms,
-        "unread": unread,
+        "certified_ms": max(certified) if is_recovered else None,
         "partitions": rows,
+    }
+
+
+def _recovery_point(
+    order: Ordered, sites: _Sites, sources: Mapping[tuple[str, int, int], int] | None
+) -> dict[str, int | None]:
+    """Return what only the old site had at a takeover.
+
+    A switchover strands no unread records, because the old site stays up and the new one reads them there.
+    """
+    missed, missed_ms = _missed(order, sites)
+    unread = None
+    if sources is not None and sites.inputs(order.old):
+        held = {source for history in sites.inputs(order.old) for row in history.rows for source in row.sources}
+        unread = [at for place, at in sources.items() if at <= order.at and place not in held]
+    found = {"missed": missed, "missed_ms": missed_ms, "unread": None if unread is None else len(unread)}
+    left = unread if order.is_forced else []
+    if missed is None or missed_ms is None or left is None:
+        return {**found, "stranded": None, "stranded_ms": None}
+    return {
+        **found,
+        "stranded": missed + len(left),
+        "stranded_ms": missed_ms + max(left, default=0) - min(left, default=0),
     }
 
 

@@ -11,7 +11,7 @@ from typing import Any
 __all__ = ["REPORTS", "WATCHED", "past_drills"]
 
 REPORTS = Path(".finality/drills")
-WATCHED = ("certified_ms", "missed")
+WATCHED = ("recovery_ms", "certified_ms", "stranded", "missed")
 _BEFORE = 10  # earlier drills of the same scenario to compare with
 _WORSE = 1.5
 
@@ -37,13 +37,28 @@ def _row_of(path: Path) -> dict[str, Any]:
     row = {"report": str(path.parent), "at": 0, "scenario": "", "real": False, "verdict": "unreadable"}
     try:
         document = json.loads(path.read_bytes())
-        takeovers = document["takeovers"]
+        takeovers = [one if "recovery_ms" in one else _corrected(one) for one in document["takeovers"]]
         row |= {name: document[name] for name in ("verdict",)}
         row |= {"at": document["began"], "scenario": document["scenario"]["name"]}
         row |= {"real": document["ground"]["real"]}
         return row | {name: _greatest([one[name] for one in takeovers]) for name in WATCHED}
     except (OSError, ValueError, KeyError, TypeError):
         return row | dict.fromkeys(WATCHED)
+
+
+def _corrected(takeover: dict[str, Any]) -> dict[str, int | None]:
+    """Return what a takeover in a report of format 1 tells about the current measurements.
+
+    Its `certified_ms` omits the command's start-up and checks. They are part of its `fault_ms`, if it has one.
+    """
+    times = [takeover["fault_ms"], takeover["certified_ms"]]
+    counts = [takeover["missed"], takeover["unread"] if takeover["kind"] == "forced" else 0]
+    return {
+        "recovery_ms": None if None in times else sum(times),
+        "certified_ms": None,
+        "stranded": None if None in counts else sum(counts),
+        "missed": takeover["missed"],
+    }
 
 
 def _greatest(values: Sequence[int | None]) -> int | None:

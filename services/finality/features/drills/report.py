@@ -74,7 +74,7 @@ def report_of(
     trouble = str(journal[-1].get("trouble", ""))
     figures = figures_of(Raw(folder), journal, truth, (began, ended))
     document: dict[str, Any] = {
-        "format": 1,
+        "format": 2,
         "id": folder.name,
         "scenario": {"name": told.name, "title": told.scenario.title, "text": told.text},
         "version": __version__,

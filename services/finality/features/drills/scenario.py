@@ -4,7 +4,7 @@
 title: The active site is killed under load
 partitions: 8
 rate: 2000                       # events a second, from shipped data
-goals: {certified_ms: 10000, missed: 5000}
+goals: {recovery_ms: 30000, stranded: 10000}
 steps:
   - {wait: 8s, do: kill, what: first}
   - {do: takeover, kind: forced}
@@ -51,6 +51,9 @@ class Goals(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     missed_ms: _Goal | None = None
     unread: _Goal | None = None
     notified_ms: _Goal | None = None
+    recovery_ms: _Goal | None = None
+    stranded: _Goal | None = None
+    stranded_ms: _Goal | None = None
 
 
 class Step(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

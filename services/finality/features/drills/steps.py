@@ -138,7 +138,7 @@ class Operator:
             for source in sorted(self._fed):  # As the runbook says, ingest starts first and waits for its site.
                 self._services.run(to, "ingest", "--from", source)
             self._await_ready(to)
-        self._journal.note("takeover", to=to, kind=step.kind)
+        self._journal.note("takeover", to=to, kind=step.kind)  # The report measures the command from this line.
         self._trial = (to, self._fault_at if step.kind == "forced" else 0)
         self._journal.tell(f"asking {to} to take over from {old}")
         if step.kill_tool_at:

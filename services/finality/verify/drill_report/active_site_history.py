@@ -17,7 +17,10 @@ Home = tuple[str, int]  # a site and a generation of its topics
 
 
 class Takeover(NamedTuple):
-    """A switchover or failover. `at` is its time in ms since 1970, and `since` is that of the previous one, or 0."""
+    """A switchover or failover.
+
+    `at` is the time of its epoch record in ms since 1970, and `since` is that of the previous one, or 0.
+    """
 
     epoch: int
     old: Home

@@ -54,12 +54,13 @@ def check_report(folder: Path, key: str) -> dict[str, Any]:
     place.list_raw()
     differences = [*_check_signature(place, packed, report, key), *_check_files(place, report["files"])]
     if all(row["what"] in ("signature", "key", "report.json") for row in differences):
-        found = compute(place, report["goals"])
+        found = compute(place, report["goals"], report["format"])
         differences += islice(_compare("", {name: report[name] for name in found}, found), _SHOWN)
         differences += _compare("ground", *_ground(place, report["ground"]))
     return {
         "ok": not differences,
         "report": report["id"],
+        "format": int(report["format"]),
         "verdict": report["verdict"],
         "key": key,
         "differences": differences[:_SHOWN],
@@ -71,8 +72,8 @@ def _read(path: Path, packed: bytes) -> dict[str, Any]:
         report = json.loads(packed)
     except (ValueError, RecursionError):
         raise UsageError(f"{path} is not valid JSON") from None
-    if not isinstance(report, dict) or report.get("format") != 1:
-        raise UsageError(f"{path} is not a drill report in format 1")
+    if not isinstance(report, dict) or report.get("format") not in (1, 2):
+        raise UsageError(f"{path} is not a drill report in format 1 or 2")
     if report.keys() != _STATED | _COMPUTED:
         names = ", ".join(sorted(map(repr, report.keys() ^ (_STATED | _COMPUTED)))[:5])
         raise UsageError(f"{path} is not a drill report: these keys are missing or unexpected: {names:.200}")

@@ -20,7 +20,8 @@ _BREAKS = ("kill", "pause", "resume", "start", "cut", "heal", "flush-redis")
 class Journal:
     """The contents of a drill's journal. Raises `Failed` if it is missing or has an invalid line.
 
-    - `began`, `ended` and `faults` are in ms since 1970. `events` lists the injected faults and their repairs.
+    - `began` and `ended` are in ms since 1970. `events` lists the injected faults and their repairs.
+    - `faults` has the time and the site of each fault, and `commands` the start and the target of each takeover.
     - `ids` has the topic IDs by (site, topic).
     - `real` is true if the drill ran in the real namespace, where the epochs up to `epoch` predate it.
     - `since` has, by site, the state at which each partition's records start. `positions` has only its input positions.
@@ -30,7 +31,8 @@ class Journal:
         self.began = self.ended = -1
         self.trouble = ""
         self.events: list[dict[str, Any]] = []
-        self.faults: list[int] = []
+        self.faults: list[tuple[int, str]] = []
+        self.commands: list[tuple[int, str]] = []
         self.ids: dict[tuple[str, str], str] = {}
         self.witnessed = Witnessed()
         self.clean = True
@@ -59,13 +61,15 @@ class Journal:
         self.witnessed.read(line)
         is_fault = line.get("fault") is True
         if is_fault:
-            self.faults.append(at)
+            self.faults.append((at, line["what"].split(".")[0]))
         if what in _BREAKS:
             self.events.append({"at": at, "what": f"{what} {line['what']}".strip(), "fault": is_fault})
         if what == "begin":
             self.began = at
             self.real = line.get("real") is True
             self.epoch = _whole(line.get("epoch", 1))
+        elif what in ("takeover", "failback"):
+            self.commands.append((at, line["to"]))
         elif what == "since":
             self.since[line["site"]] = line["partitions"]
             self.positions[line["site"]] = [_whole(row["input"]["position"]) for row in line["partitions"]]

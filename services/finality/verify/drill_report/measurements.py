@@ -24,15 +24,22 @@ from finality.verify.refold.validate_certified_log import LogWalk
 
 __all__ = ["Sources", "compute", "read_sites", "site_names"]
 
-_OF_TAKEOVERS = ("fault_ms", "led_ms", "certified_ms", "missed", "missed_ms", "unread")
+_OF_TAKEOVERS = (
+    *("fault_ms", "led_ms", "certified_ms", "missed", "missed_ms", "unread"),
+    *("recovery_ms", "stranded", "stranded_ms"),  # Format 1 lacks these.
+)
 _COUNTS = ("lost", "doubled", "wrong")  # The last one needs a load with known outcomes.
 _TRUTHS = ("equal", "untouched", "clean")
 _TOPIC = re.compile(r"raw/([^/]+)/(?:input|log)(?:\.g([1-9][0-9]{0,8}))?\.ndjson\.gz")
 _SOURCE = re.compile(r"raw/([^/]+)/(raw\.[^/]+)\.ndjson\.gz")
 
 
-def compute(folder: Folder, goals: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
-    """Return the recomputed measurements. `goals` are the report's goals, each with `figure` and `wanted`."""
+def compute(folder: Folder, goals: Sequence[Mapping[str, Any]], report_format: int = 2) -> dict[str, Any]:
+    """Return the recomputed measurements, as the report's format defines them.
+
+    `goals` are the report's goals, each with `figure` and `wanted`.
+    """
+    measure = _takeover_of_format_1 if report_format == 1 else _takeover
     journal = Journal(folder)
     commands = Commands(folder)
     jobs = Jobs()
@@ -47,9 +54,7 @@ def compute(folder: Folder, goals: Sequence[Mapping[str, Any]]) -> dict[str, Any
         "ended": journal.ended,
         "trouble": journal.trouble,
         "events": journal.events,
-        "takeovers": [
-            _takeover(row, journal, sites, sources) for row in commands.takeovers if row.epoch > journal.epoch
-        ],
+        "takeovers": [measure(row, journal, sites, sources) for row in commands.takeovers if row.epoch > journal.epoch],
         "leads": {"site": commands.leads[0], "generation": commands.leads[1]},
         "load": {"records": sources.count, "jobs": jobs.known},
         "lost": sources.lost,
@@ -70,13 +75,46 @@ def compute(folder: Folder, goals: Sequence[Mapping[str, Any]]) -> dict[str, Any
 
 
 def _takeover(order: Takeover, journal: Journal, sites: Mapping[Home, Site], sources: Sources) -> dict[str, Any]:
+    """Measure a takeover from the start of its command. Its times are unknown if the journal has no such command."""
+    is_forced = order.is_forced
+    started_at = _greatest(at for at, to in journal.commands if to == order.new[0] and order.since < at <= order.at)
+    found = _measured_from(started_at, order, sites, sources)
+    faults = [at for at, site in journal.faults if site != order.new[0] and order.since < at <= order.at]
+    if found["led_ms"] is None or (is_forced and any(row["certified_ms"] is None for row in found["partitions"])):
+        found["certified_ms"] = None
+    fault_ms = started_at - faults[0] if started_at is not None and faults else None
+    return {
+        **found,
+        "command_at": order.at if started_at is None else started_at,
+        "epoch_at": order.at,
+        "fault_ms": fault_ms,
+        "recovery_ms": _total(fault_ms or 0, found["certified_ms"]),
+        "stranded": _total(found["missed"], found["unread"] if is_forced else 0),
+        "stranded_ms": _total(found["missed_ms"], sources.unread_ms(order.epoch) if is_forced else 0),
+    }
+
+
+def _takeover_of_format_1(
+    order: Takeover, journal: Journal, sites: Mapping[Home, Site], sources: Sources
+) -> dict[str, Any]:
+    """Measure a takeover as format 1 does, which treats the epoch record as the start of the command."""
+    faults = [at for at, _ in journal.faults if order.since < at <= order.at]
+    found = _measured_from(order.at, order, sites, sources)
+    return {**found, "command_at": order.at, "fault_ms": order.at - faults[-1] if faults else None}
+
+
+def _measured_from(
+    start_at: int | None, order: Takeover, sites: Mapping[Home, Site], sources: Sources
+) -> dict[str, Any]:
+    """Return the measurements that both formats share, with times that count from `start_at`."""
     old = sites.get(order.old)
     new = sites.get(order.new)
-    faults = [at for at in journal.faults if order.since < at <= order.at]
     rows = []
     for number, partition in enumerate(new.partitions if new is not None and new.has_log else ()):
-        logs = (partition.led, partition.certified)
-        led, certified = (log[order.epoch] - order.at if order.epoch in log else None for log in logs)
+        led, certified = (
+            log[order.epoch] - start_at if order.epoch in log and start_at is not None else None
+            for log in (partition.led, partition.certified)
+        )
         rows.append({"partition": number, "led_ms": led, "certified_ms": certified})
     missed: list[tuple[int, int]] = []
     if old is not None and new is not None and old.has_input and new.has_input:
@@ -89,8 +127,6 @@ def _takeover(order: Takeover, journal: Journal, sites: Mapping[Home, Site], sou
         "from": order.old[0],
         "to": order.new[0],
         "generation": order.new[1],
-        "command_at": order.at,
-        "fault_ms": order.at - faults[-1] if faults else None,
         "led_ms": _greatest(led_all) if None not in led_all else None,
         "certified_ms": _greatest(row["certified_ms"] for row in rows),
         "missed": sum(count for count, _ in missed) if missed else None,
@@ -98,6 +134,10 @@ def _takeover(order: Takeover, journal: Journal, sites: Mapping[Home, Site], sou
         "unread": sources.unread[order.epoch],
         "partitions": rows,
     }
+
+
+def _total(first: int | None, second: int | None) -> int | None:
+    return None if first is None or second is None else first + second
 
 
 def _greatest(numbers: Iterable[int | None]) -> int | None:
@@ -174,7 +214,7 @@ def _goals(
 
 def _value(figure: str, figures: Mapping[str, Any]) -> int | None:
     if figure in _OF_TAKEOVERS:
-        values = [row[figure] for row in figures["takeovers"]]
+        values = [row.get(figure) for row in figures["takeovers"]]
         return None if None in values and figure != "fault_ms" else _greatest(values)
     value = figures[figure] if figure in (*_COUNTS, *_TRUTHS) else None
     return int(not value) if isinstance(value, bool) else value
@@ -240,6 +280,7 @@ class Sources:
         self.lost: int | None = 0 if is_whole else None
         inputs = {home: site for home, site in sites.items() if site.has_input}
         self.unread: dict[int, int | None] = {row.epoch: 0 if row.old in inputs else None for row in commands.takeovers}
+        self._unread_times: dict[int, tuple[int, int]] = {}  # the oldest and the newest timestamp, by epoch
         for name in sorted(folder.files) if commands.genesis else ():
             match = _SOURCE.fullmatch(name)
             if match is None:
@@ -252,6 +293,11 @@ class Sources:
             for number, rows in groupby(records(folder, name), itemgetter(0)):
                 places = {home: site.places.get((topic or "", number), ()) for home, site in inputs.items()}
                 self._read(rows, places, commands.leads, left)
+
+    def unread_ms(self, epoch: int) -> int | None:
+        """Return the time between the oldest and the newest record that the old site had not read."""
+        oldest_at, newest_at = self._unread_times.get(epoch, (0, 0))
+        return None if self.unread[epoch] is None else newest_at - oldest_at
 
     def _read(
         self, rows: Iterator[Record], places: Mapping[Home, array[int] | tuple[()]], leads: Home, left: list[Takeover]
@@ -266,6 +312,8 @@ class Sources:
                 unread = self.unread[row.epoch]
                 if unread is not None and record.timestamp <= row.at and record.offset not in known[row.old]:
                     self.unread[row.epoch] = unread + 1
+                    times = (*self._unread_times.get(row.epoch, ()), record.timestamp)
+                    self._unread_times[row.epoch] = (min(times), max(times))
 
 
 def _resumed_refolds(folder: Folder, genesis: bytes, home: Home, since: Sequence[Since]) -> Iterator[Refold | None]:

@@ -117,11 +117,12 @@ def test_a_lone_surrogate_does_not_break_the_page() -> None:
 
 
 def test_missing_measurements_are_shown_as_unknown() -> None:
-    unknown = dict.fromkeys(("fault_ms", "certified_ms", "led_ms", "missed", "missed_ms", "unread"))
+    unknown = dict.fromkeys(("certified_ms", "led_ms", "missed", "missed_ms", "unread", "stranded", "stranded_ms"))
     figures = dict.fromkeys(("lost", "doubled", "wrong", "equal"))
     said = Read(page_of(report(takeovers=[takeover(**unknown)], **figures))).text()
-    assert "Operator: from the fault to the command unknown: the journal has no fault" in _spaced(said)
-    assert "from the command to the first certified entry unknown: not every partition got a leader" in _spaced(said)
+    assert "Recovery time unknown: the records do not show when every partition got a leader" in _spaced(said)
+    assert "of the command to the first certified entry unknown: the records do not show" in _spaced(said)
+    assert "east → west" + "unknown" * 4 in said
     assert "It is unknown whether all of these records were recovered" in said
     assert "It is unknown whether the 23,648 jobs had the expected outcome" in said
     assert "It is unknown whether any job has two outcomes" in said
@@ -130,7 +131,16 @@ def test_missing_measurements_are_shown_as_unknown() -> None:
 
 
 def _spaced(text: str) -> str:
-    return re.sub(r"(command|entry)unknown", r"\1 unknown", text)
+    return re.sub(r"(time|command|entry|recorded)(unknown|\d)", r"\1 \2", text)
+
+
+def test_the_page_gives_the_whole_recovery_time_and_point_and_blames_no_operator() -> None:
+    said = _spaced(PAGES["met"].text("table"))
+    assert "Recovery time 9.377 s" in said
+    assert "From the fault to the start of the command 8.25 s" in said
+    assert "start-up and checks until the epoch was recorded 250 ms" in said
+    assert "east → west149465 ms13217" in said
+    assert "Operator" not in said
 
 
 @pytest.mark.parametrize(

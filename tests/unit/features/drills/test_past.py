@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+import pytest
+
 from finality.features.drills.past_reports import past_drills
 from support.command import faults_of, finality
 
@@ -14,7 +16,8 @@ def report(
 ) -> None:
     path = folder / f"{number:03}-{name}"
     path.mkdir(parents=True)
-    takeovers = [{"certified_ms": certified, "missed": missed}, {"certified_ms": 1, "missed": 0}]
+    rows = [{"certified_ms": certified, "missed": missed}, {"certified_ms": 1, "missed": 0}]
+    takeovers = [{**row, "recovery_ms": row["certified_ms"], "stranded": row["missed"]} for row in rows]
     document = {"began": number, "scenario": {"name": name}, "verdict": "met", "takeovers": takeovers}
     document["ground"] = {"real": real}
     (path / "report.json").write_text(json.dumps(document))
@@ -26,7 +29,7 @@ def test_a_large_regression_from_earlier_drills_is_flagged(tmp_path: Path) -> No
     report(tmp_path, 10, 5_000, name="other")
     report(tmp_path, 11, None)
     rows = past_drills(tmp_path)
-    assert [row["worse"] for row in rows] == [[], [], [], [], [], ["certified_ms"], [], []]
+    assert [row["worse"] for row in rows] == [[], [], [], [], [], ["recovery_ms", "certified_ms"], [], []]
     assert rows[-1]["certified_ms"] is None
 
 
@@ -36,8 +39,22 @@ def test_real_drills_are_compared_with_real_ones_only(tmp_path: Path) -> None:
     rows = past_drills(tmp_path)
     assert [(row["real"], row["worse"]) for row in rows] == [
         *[(False, []), (True, []), (False, []), (True, [])],
-        (True, ["certified_ms"]),
+        (True, ["recovery_ms", "certified_ms"]),
     ]
+
+
+@pytest.mark.parametrize(
+    ("kind", "fault_ms", "recovery_ms", "stranded"), [("forced", 17_839, 18_270, 280), ("planned", None, None, 3)]
+)
+def test_understated_figures_of_format_1_are_not_listed(tmp_path, kind, fault_ms, recovery_ms, stranded):
+    report(tmp_path, 1, 431)
+    (path,) = tmp_path.glob("*/report.json")
+    takeover = {"kind": kind, "fault_ms": fault_ms, "certified_ms": 431, "missed": 3, "unread": 277}
+    path.write_text(json.dumps(json.loads(path.read_text()) | {"format": 1, "takeovers": [takeover]}))
+    (row,) = past_drills(tmp_path)
+    assert row["recovery_ms"] == recovery_ms
+    assert row["stranded"] == stranded
+    assert row["certified_ms"] is None
 
 
 def test_an_unreadable_report_is_listed_as_unreadable(tmp_path: Path) -> None:

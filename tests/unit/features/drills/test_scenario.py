@@ -17,6 +17,13 @@ def test_every_shipped_scenario_loads_and_switches_sites(name: str) -> None:
     assert any(step.do in ("takeover", "failback") for step in found.scenario.steps)
 
 
+@pytest.mark.parametrize("name", shipped())
+def test_every_shipped_scenario_limits_the_recovery_time_and_point(name: str) -> None:
+    goals = read_scenario(name).scenario.goals
+    assert goals.recovery_ms is not None
+    assert goals.stranded is not None
+
+
 @pytest.mark.parametrize(
     ("steps", "line"),
     [

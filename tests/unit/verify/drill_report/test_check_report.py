@@ -14,7 +14,7 @@ import pytest
 
 from finality.lab.simulation.signers import signers_of
 from finality.verify.drill_report import check_report
-from support.command import faults_of
+from support.command import faults_of, finality
 from support.histories.drill_folder import SIGNER, DrillFolder
 from support.histories.drilled import build_drill
 from support.tree import ROOT
@@ -49,7 +49,24 @@ def test_valid_report_is_accepted(whole: tuple[DrillFolder, dict[str, Any]]) -> 
     schema = json.loads((ROOT / "schemas" / "drill-report.json").read_text("utf-8"))
     assert [str(fault) for fault in jsonschema_rs.validator_for(schema).iter_errors(report)] == []
     document = check_report(folder.path, SIGNER.key)
-    assert document == {"ok": True, "report": report["id"], "verdict": "met", "key": SIGNER.key, "differences": []}
+    expected = {"ok": True, "report": report["id"], "format": 2, "verdict": "met", "key": SIGNER.key, "differences": []}
+    assert document == expected
+
+
+def test_report_of_format_1_is_checked_by_its_own_rules_and_gets_a_warning(whole, mine):
+    report = deepcopy(whole[1]) | {"format": 1}
+    for row, times in zip(report["takeovers"], ((10, 900, 910), (None, 710, 720)), strict=True):
+        row["command_at"] = row.pop("epoch_at")
+        del row["recovery_ms"], row["stranded"], row["stranded_ms"]
+        row["fault_ms"], row["led_ms"], row["certified_ms"] = times
+        row["partitions"][0] |= {name: row[name] for name in ("led_ms", "certified_ms")}
+    report["goals"][0]["found"] = 910
+    mine.sign(report)
+    done = finality("drills", "verify", mine.path, "--key", SIGNER.key, folder=mine.path)
+    assert done.code == 0, done
+    assert "omit the command's start-up and checks" in done.err
+    mine.sign(report | {"format": 2})
+    assert "takeovers[0].certified_ms" in named(mine)
 
 
 def leaves(value: Any, path: tuple[Any, ...] = ()) -> Iterator[tuple[Any, ...]]:

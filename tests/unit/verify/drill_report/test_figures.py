@@ -97,13 +97,14 @@ def test_missing_site_leaves_dependent_metrics_unknown(drill: DrillFolder) -> No
     found = figures(drill, missed=10, fault_ms=10)
     there, back = found["takeovers"]
     assert [there[name] for name in ("fault_ms", "led_ms", "missed", "missed_ms", "unread")] == [
-        100,
+        2,
         None,
         None,
         None,
         2,
     ]
-    assert [back[name] for name in ("led_ms", "missed", "unread")] == [705, None, None]
+    assert [back[name] for name in ("led_ms", "missed", "unread")] == [770, None, None]
+    assert [there[name] for name in ("recovery_ms", "stranded", "stranded_ms")] == [None] * 3
     assert found["lost"] is None
     assert found["equal"] is None
     assert found["doubled"] == 0
@@ -113,7 +114,7 @@ def test_missing_site_leaves_dependent_metrics_unknown(drill: DrillFolder) -> No
     assert there["partitions"] == []
     goals = {row["figure"]: (row["found"], row["met"]) for row in found["goals"]}
     assert (goals["missed"], goals["lost"]) == ((None, False),) * 2
-    assert goals["fault_ms"] == (100, False)  # of the only takeover that had a fault before it
+    assert goals["fault_ms"] == (2, True)  # of the only takeover that had a fault before it
 
 
 def test_aborted_drill_is_evaluated_from_its_journal_alone(tmp_path: Path) -> None:

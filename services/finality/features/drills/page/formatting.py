@@ -11,11 +11,14 @@ __all__ = ["UNKNOWN", "bound", "clock_of", "count", "duration", "figure", "name_
 UNKNOWN = "unknown"
 _TIED = "\u00a0"  # a non-breaking space
 _NAMES = {
+    "recovery_ms": "Recovery time",
+    "stranded": "Records that only the old site had",
+    "stranded_ms": "Time span of the records that only the old site had",
     "fault_ms": "Time from the fault to the command",
     "led_ms": "Time from the command until every partition has a leader",
     "certified_ms": "Time from the command to the first certified entry",
-    "missed": "Records not replicated",
-    "missed_ms": "Time span of the records not replicated",
+    "missed": "Records read but not replicated",
+    "missed_ms": "Time span of the records read but not replicated",
     "unread": "Records that the old site had never read",
     "lost": "Records lost",
     "doubled": "Jobs with two outcomes",

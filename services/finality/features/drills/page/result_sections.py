@@ -28,14 +28,17 @@ def not_copied(report: Mapping[str, Any]) -> Element:
     rows: list[list[Part]] = [
         [
             element("span", *takeover_name(number, row)),
+            count(row.get("stranded")),
+            duration(row.get("stranded_ms")),
             count(row["missed"]),
-            duration(row["missed_ms"]),
             count(row["unread"]),
         ]
         for number, row in enumerate(report["takeovers"], 1)
     ]
-    heads = ["Takeover", "#Records read but not replicated", "#Time span", "#Records not read yet"]
-    shown = [table("Unreplicated data at the old site when the new site took over", heads, rows)] if rows else []
+    heads = ["Takeover", "#Records only at the old site", "#Time span", "#Read but not replicated", "#Not read yet"]
+    caption = "Recovery point: the data that only the old site had when the new site took over"
+    note = "Unread records count only in a failover. After a switchover, the new site reads them from the old one."
+    shown = [table(caption, heads, rows), element("p", note, kind="note")] if rows else []
     return section("copied", "Unreplicated data", element("p", element("strong", said)), *shown)
 
 

@@ -192,7 +192,7 @@ def _legend() -> Element:
     """What the thickness of a lane means."""
     words = {
         "silent": "not measured by partition",
-        "ordered": "takeover requested, no leader yet",
+        "ordered": "command started, no leader yet",
         "led": "leader elected, nothing certified yet",
         "certified": "certifying entries",
     }

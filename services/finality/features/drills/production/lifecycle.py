@@ -225,17 +225,23 @@ class Steps:
         self.ends = {site.name: places for site, places in zip(sites, ends, strict=True)}
 
     def _move(self, move: Move) -> None:
+        """Wait until the site is ready, and switch over to it.
+
+        The measurement starts with the command. The old site keeps working while the drill waits for operators.
+        """
         old = self.leads
-        self._journal.note("failback" if move.is_return else "takeover", to=move.to, kind="planned")
         self._journal.tell(f"asking {move.to} to take over from {old}")
         if move.is_return:
             progress = ProgressLines(self._journal.tell)
             way = FailbackSteps(self._context, move.to, TIMEOUT_S, self._lead, creates=False, progress=progress)
+            fail_back(way, self._say, prepare=True)
+            self._journal.note("failback", to=move.to, kind="planned")
             fail_back(way, self._say)
         else:
             trouble = self._wait(lambda: self._refusal(move.to))
             if trouble:
                 raise Failed(f"{move.to} could not take over within {TIMEOUT_S / 60:.0f} minutes: {trouble}")
+            self._journal.note("takeover", to=move.to, kind="planned")
             self._lead(Home(move.to, 0))
         self.leads = move.to
         self._ask_for("from now on", f"ingest --site {move.to}", f"copier --from {move.to} --site {old}")
