@@ -106,7 +106,9 @@ def _show(document: dict[str, Any]) -> None:
         typer.echo(f"{new} is ready to take over from {old}; nothing was changed")
         return
     times = {row["name"]: row["ms"] for row in document["phases"]}
-    served = f", and certified its first entries {times['serving']} ms after the command" if "serving" in times else ""
+    served = ""
+    if "serving" in times:
+        served = f", and certified its first entries {times['serving']} ms after that epoch was recorded"
     typer.echo(f"{new} is active in epoch {document['epoch']}{served}")
     for row in document["debts"]:
         typer.echo(f"not reached: {row['what']} ({row['why']})")
