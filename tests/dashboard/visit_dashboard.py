@@ -29,6 +29,7 @@ from visit_promises import promises, rollout
 from visit_real_api import crowd, on_call, whole
 from visit_recovery import destinations, missed_values, recovery
 from visit_retry import retry_by_hand
+from visit_sites import after_failover
 from visit_story import agreement, story
 from visit_team import settings, team_day, team_series
 from visit_timeline import timeline
@@ -342,6 +343,7 @@ VISITS: dict[str, Callable[[Browser, str], list[str]]] = {
         retry_by_hand,
         *(agreement, story, wording),
         run_output,
+        after_failover,
     )
 }
 

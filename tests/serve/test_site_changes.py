@@ -18,6 +18,7 @@ pytestmark = pytest.mark.release
 JOB = "acme/canonical/prod/nightly/"
 ALWAYS = ("projector", "api", "validator")
 STANDBY = ("copier", "standby", *ALWAYS)
+READY = "primary is active; the standby dr could take over now.\n"
 
 
 class Installation:
@@ -95,6 +96,10 @@ def test_a_single_site_moves_to_another_cluster_with_its_retained_log(installati
     dr.runs(*STANDBY)
     assert here.run("site", "add", "dr", "--json").document["created"] == []
     here.is_healthy()
+    until(
+        lambda: finality("--config", here.config, "site", "status", folder=here.folder).out.startswith(READY),
+        "a status that opens with the summary",
+    )
     shown = here.run("jobs", "show", JOB + "day-390", "--site", "dr", "--json").document
     assert [row for row in shown["history"] if "SATISFIED" in str(row)], "the log before the saved state was copied"
     here.run("verify", "--against", "dr")

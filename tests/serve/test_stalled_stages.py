@@ -39,6 +39,7 @@ def served(linked, tmp_path):
     process = Running("serve", command, tmp_path / "serve.log", tmp_path)
     served = Served(process)
     served.context = load_context(str(config))
+    served.command = command
     try:
         served.send("acme/canonical/prod/first/1", "SUCCEEDED")
         served.shows("acme/canonical/prod/first/1", "SATISFIED")
@@ -72,6 +73,26 @@ def test_a_blocked_projector_is_rebuilt_and_then_fails_the_status_until_it_publi
     until(lambda: status().code == 0, "a healthy status")
     assert published(served) == ["acme/canonical/prod/first/1", "acme/canonical/prod/blocked/1"]
     assert {line["stage"] for line in served.events("stalled")} == {"projector"}
+
+
+def test_the_status_fails_right_after_a_restart_while_the_projector_cannot_write(served, linked, tmp_path):
+    def status():
+        return finality("--config", served.context.path, "site", "status", folder=tmp_path)
+
+    _, link = linked
+    until(lambda: published(served), "the first outcome")
+    served.process.stop()
+    link.fail(LinkFault(FaultKind.BLACK_HOLE, client="outcomes.sink"))
+    restarted = Served(Running("serve", served.command, tmp_path / "restarted.log", tmp_path))
+    try:
+        restarted.logs("recovered")
+        done = status()
+        assert done.code == 1, done
+        assert "the projector" in done.err, done
+        link.fail(None)
+        until(lambda: status().code == 0, lambda: f"a healthy status; {status()}")
+    finally:
+        restarted.process.kill()
 
 
 def test_ingest_resumes_although_the_shared_admin_client_stays_stuck(served, linked, tmp_path):

@@ -89,6 +89,9 @@ def test_replaced_site_that_keeps_running_is_fenced_and_ignored(
     assert first["role"] == "archive"
     assert second["role"] == "active"
     assert second["epoch"] == 2
+    assert second["summary"].startswith("dr is active")
+    assert "primary is an archive and cannot take over; the failover from primary" in second["summary"]
+    assert "left nothing more to recover" in second["summary"]
 
 
 def test_a_replaced_site_is_an_archive_even_if_it_certified_the_failover(sites: Callable[..., SiteCase]) -> None:

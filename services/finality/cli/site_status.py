@@ -46,12 +46,12 @@ def status(
     site: Annotated[str, typer.Option(help="Only this site. Default: all sites.")] = "",
     json: AsJson = False,
 ) -> None:
-    """Show partition progress, voter health, the settings of each process, and open system alerts.
+    """Show which site is active, whether the standby could take over, partition progress, voters and system alerts.
 
     Exits with 4 if a replica is quarantined, 3 if Kafka or Redis is unreachable, 2 if a login fails or lacks a
     permission, and 1 for any other problem: a system alert, a site without a quorum of running voters, a standby that
-    is far behind, a reader that retention will soon overtake, lasting settings drift, a failed reload or a failing
-    plugin.
+    has not caught up, a stage that is starting or makes no progress, a reader that retention will soon overtake,
+    lasting settings drift, a failed reload or a failing plugin.
 
     Example: finality site status
     """
@@ -59,6 +59,8 @@ def status(
     if json:
         show_json({"sites": found})
     else:
+        if found and "summary" in found[0]:  # The API of an earlier release sends none.
+            typer.echo(f"{found[0]['summary']}\n")
         for document in found:
             _show(document)
         if target.client is None:
@@ -104,11 +106,7 @@ def _show(document: dict[str, Any]) -> None:
     columns = ("partition", "leader", "term", "input", "position", "folded", "attested", "published")
     if document["partitions"]:
         show_table(columns, [[_cell(row[column]) for column in columns] for row in document["partitions"]])
-        rows = [
-            (row["voter"], {True: "yes", False: "NO", None: "?"}[row["lives"]], len(row["leads"]), _cell(row["behind"]))
-            for row in document["voters"]
-        ]
-        show_table(("voter", "running", "leads", "entries behind"), rows)
+        show_table(("voter", "running", "leads", "entries behind"), list(map(_voter_cells, document["voters"])))
     _show_processes(document)
     if document["fold"]:
         _show_corrections(document["fold"])
@@ -118,6 +116,13 @@ def _show(document: dict[str, Any]) -> None:
         typer.echo(f"{debt['what']}; {debt['why']}")
     for line in document["unreachable"]:
         typer.echo(f"unavailable: {line}")
+
+
+def _voter_cells(row: dict[str, Any]) -> tuple[object, ...]:
+    if row["lives"] is None:
+        return row["voter"], "?", "?", "?"
+    state = "catching up" if row.get("catching_up") else "yes" if row["lives"] else "NO"
+    return row["voter"], state, len(row["leads"]), _cell(row["behind"])
 
 
 def _show_corrections(fold: int) -> None:

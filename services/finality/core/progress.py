@@ -1,10 +1,12 @@
-"""Defines how a stage of the pipeline describes its progress to the watchdog."""
+"""Defines how a stage of the pipeline describes its progress to the watchdog and to the site's status."""
 
 from __future__ import annotations
 
 from typing import NamedTuple
 
-__all__ = ["Work"]
+import msgspec
+
+__all__ = ["Delay", "Work"]
 
 
 class Work(NamedTuple):
@@ -18,3 +20,14 @@ class Work(NamedTuple):
     what: str
     position: object
     waits_for: str = ""
+
+
+class Delay(msgspec.Struct, frozen=True):
+    """A stage that is not known to make progress. `text` completes a sentence that starts with the stage's name.
+
+    `is_starting` is true while the stage may only need a few more seconds.
+    """
+
+    stage: str
+    text: str
+    is_starting: bool

@@ -116,7 +116,9 @@ class Transfer:
 
     def work(self) -> list[Work]:
         """Return this link's progress for the watchdog, if the sink is opening or records are unconfirmed."""
-        return [Work(f"writing {self._name}", self.tail)] if len(self) or self.tail < 0 else []
+        if self.tail < 0:
+            return [Work(f"opening {self._name}", self.tail)]
+        return [Work(f"writing {self._name}", self.tail)] if len(self) else []
 
     @property
     def ready(self) -> bool:

@@ -159,7 +159,7 @@ class Runner:
         SERVICE_LOG.route(self.log)
         self.thread_id = threading.get_ident()
         self.pulse.bind_to_thread()
-        self.stage.open()
+        self.stage.open(is_starting=True)
         try:
             wait_s = self.policy.wait_s
             while not self._is_ending:

@@ -6,14 +6,15 @@ These problems complement the system alerts, which only a running voter can rais
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Any, NamedTuple
 
 from finality.core.errors import FinalityError, UsageError
 from finality.core.interfaces import ActiveSite
 from finality.core.log.control_topic import ControlLog
-from finality.core.plurals import counted
+from finality.kafka.client.concurrent_calls import map_concurrently
 from finality.kafka.retention.reader_warnings import Cluster, copy_warnings, reader_warnings
 from finality.kafka.send_command import read_control
 from finality.settings import Context
@@ -22,18 +23,27 @@ from finality.site.changes.process_reports import (
     ProcessReport,
     failure_alerts,
     missing_components,
-    processes_of,
+    reports_once_started,
+    running_voters,
     settings_status,
+    stage_problems,
 )
 from finality.site.fork.query_sites import was_planned
+from finality.site.fork.report import takeover_of
+from finality.site.fork.takeovers import takeovers_of
 from finality.site.open_site import OpenSite, open_site
+from finality.site.readiness import Verdict, active_verdict, standby_verdict
 from finality.site.replication_lag import lag_of
-from finality.site.status import status_of
-from finality.site.takeover.failback import MAX_AGE_MS, MAX_BEHIND, left_by
+from finality.site.status import status_of, tips_of, unknown_voter
+from finality.site.status_lines import idle_line
+from finality.site.status_summary import RecentFailover, summary_of
+from finality.site.takeover.failback import left_by
 
-__all__ = ["Said", "problems_of", "roles_of", "standby_problem", "statuses_of"]
+__all__ = ["Said", "roles_of", "statuses_of"]
 
+Takeovers = Callable[[], Sequence[Mapping[str, Any]]]
 _STARTING_MS = 120_000
+_RECENT_S = 86_400  # The summary mentions a failover for this long.
 
 
 class Said(NamedTuple):
@@ -49,34 +59,74 @@ class Said(NamedTuple):
     is_forked: bool = False
 
 
-def statuses_of(context: Context, names: Sequence[str]) -> list[dict[str, Any]]:
-    """Return the status documents of these sites; see `schemas/cli/site-status.json`."""
-    said: dict[str, Said] = {}
-    opened: dict[str, OpenSite] = {}
-    controls: dict[str, ControlLog] = {}
-    for name in context.sites:
-        try:
-            site = open_site(context, name)
-            control = read_control(site.kafka, site.names)
-        except FinalityError:
-            continue  # The site's own document reports the error.
-        if control.leads is not None:
-            opened[name] = site
-            controls[name] = control
-            said[name] = Said(control.leads, control.is_forced, site.names.generation)
-    newest = max(controls.values(), key=lambda control: control.last, default=ControlLog())
-    said = {name: row._replace(is_forked=_is_forked(opened[name], newest)) for name, row in said.items()}
-    documents = [status_of(context, name) for name in names]
-    documents = [{**document, **roles_of(document["site"], document["active"], said)} for document in documents]
-    active = opened.get(max(said.values()).leads.site) if said else None
-    return [_with_problems(row, opened.get(row["site"]), active) for row in documents]
+class _Reading(NamedTuple):
+    """What was read from one site. `site` is None if its Kafka could not be read."""
+
+    document: dict[str, Any]
+    site: OpenSite | None = None
+    control: ControlLog = ControlLog()
+    reports: Sequence[ProcessReport] = ()
 
 
-def _is_forked(site: OpenSite, newest: ControlLog) -> bool:
+def statuses_of(context: Context, names: Sequence[str], takeovers: Takeovers | None = None) -> list[dict[str, Any]]:
+    """Return the status documents of these sites; see `schemas/cli/site-status.json`.
+
+    The summary covers every site, so all are read, at the same time. `takeovers` can replace `takeovers_of` by a cache.
+    """
+    readings = dict(zip(context.sites, map_concurrently(partial(_read, context), context.sites), strict=True))
+    opened = {name: row.site for name, row in readings.items() if row.site is not None}
+    newest = max((row.control for row in readings.values()), key=lambda one: (one.leads is not None, one.last))
+    said = {
+        name: Said(control.leads, control.is_forced, site.names.generation, _is_forked(name, opened, newest))
+        for name, (_, site, control, _) in readings.items()
+        if site is not None and control.leads is not None
+    }
+    active = max(said.values()).leads.site if said else ""
+    judged = map_concurrently(lambda reading: _judged(reading, said, opened, active), readings.values())
+    documents = {document["site"]: document for document, _ in judged}
+    verdicts = {document["site"]: verdict for document, verdict in judged}
+    problems = _count_problems(documents[active], verdicts[active]) if active in documents else 0
+    failover = _recent_failover(context, newest, opened, takeovers or partial(takeovers_of, context, 1))
+    summary = summary_of(active, verdicts, problems, failover)
+    return [{**documents[name], "summary": summary} for name in names]
+
+
+def _read(context: Context, name: str) -> _Reading:
+    document = status_of(context, name)
+    if document["active"] is None:
+        return _Reading(document)
+    try:
+        site = open_site(context, name)
+        return _Reading(document, site, read_control(site.kafka, site.names), reports_once_started(site))
+    except FinalityError as error:
+        return _Reading({**document, "unreachable": [*document["unreachable"], str(error)]})
+
+
+def _recent_failover(
+    context: Context, newest: ControlLog, opened: Mapping[str, OpenSite], takeovers: Takeovers
+) -> RecentFailover | None:
+    """Return the latest takeover if it was a failover within the last day, from a site that is still configured."""
+    age_s = (time.time_ns() - newest.forced_at) // 10**9
+    if not newest.is_forced or newest.genesis is None or age_s > _RECENT_S:
+        return None
+    takeover = takeover_of(newest.genesis, newest.commands)
+    old = takeover.sides.old.site
+    if old not in context.sites or old == takeover.sides.new.site:
+        return None
+    found = RecentFailover(old, age_s, old in opened)
+    with suppress(FinalityError):
+        for row in takeovers() if old in opened and takeover.sides.new.site in opened else ():
+            if row["epoch"] == takeover.epoch:
+                return found._replace(owed=row["owed"], changed=row["changed"])
+    return found
+
+
+def _is_forked(name: str, opened: Mapping[str, OpenSite], newest: ControlLog) -> bool:
     """Whether a failover forked the site's history.
 
     The site's own log does not show this, because a voter may still certify the failover's command there.
     """
+    site = opened[name]
     if not newest.forced or newest.leads is None or newest.leads.site == site.name:
         return False
     try:
@@ -85,20 +135,73 @@ def _is_forked(site: OpenSite, newest: ControlLog) -> bool:
         return False
     if left.epoch not in newest.forced or left.sides.old.generation != site.names.generation:
         return False
+    if left.sides.new.site in site.context.sites and left.sides.new.site not in opened:
+        return True
     try:
         return not was_planned(site.context, left)
-    except FinalityError:  # The new site is unreachable, or has not certified the command yet.
+    except FinalityError:  # The new site has not certified the command yet.
         return True
 
 
-def _with_problems(document: dict[str, Any], site: OpenSite | None, active: OpenSite | None) -> dict[str, Any]:
+def _judged(
+    reading: _Reading, said: Mapping[str, Said], opened: Mapping[str, OpenSite], active: str
+) -> tuple[dict[str, Any], Verdict]:
+    """Complete a site's status with its role, its processes and its problems, and return it with its verdict."""
+    document, site, _, reports = reading
+    name = document["site"]
     now = time.time_ns() // 10**6
-    reports = processes_of(site, now) if site is not None else []
     fields, problems = settings_status(reports, now)
-    fields["alerts"] = [*document["alerts"], *failure_alerts(reports)]
-    if site is not None and site is active:
+    running = running_voters(reports, now)
+    voters = document["voters"] if site is not None else _voters_known_elsewhere(document, opened)
+    document = {**document, **roles_of(name, document["active"], said), **fields}
+    document["alerts"] = [*document["alerts"], *failure_alerts(reports)]
+    document["voters"] = [
+        {**row, "catching_up": True} if row["lives"] is False and row["voter"] in running else row for row in voters
+    ]
+    source = opened.get(active) if name != active and document["role"] == "standby" else None
+    lags = None
+    if site is not None and source is not None:
+        with suppress(FinalityError):
+            lags = lag_of(source, site)
+    records = [None] if lags is None else [row["records"] for row in lags]
+    document["copy_behind"] = None if None in records else sum(filter(None, records))
+    if name == active:
+        verdict = active_verdict(document)
+    else:
+        verdict = standby_verdict(document, lags, site is not None and site.is_mirrored)
+    found = _retention_warnings(document, site, source) if site is not None else []
+    if verdict.advice and not idle_line(document):
+        found.append(f"{verdict.text}; {verdict.advice}")
+    if site is not None and name == active:
         problems += _stopped_components(site.context, reports, now)
-    return {**document, **fields, "problems": [*problems_of(document, site, active), *problems]}
+    return {**document, "problems": [*found, *problems, *stage_problems(reports)]}, verdict
+
+
+def _voters_known_elsewhere(document: dict[str, Any], opened: Mapping[str, OpenSite]) -> list[dict[str, Any]]:
+    """Return the voters of an unreachable site from another site's log, because the configuration may be outdated."""
+    for other in opened.values():
+        with suppress(FinalityError):
+            if (rule := tips_of(other)[0].voters_of(document["site"])) is not None:
+                return list(map(unknown_voter, rule.voters))
+    return list(document["voters"])
+
+
+def _retention_warnings(document: dict[str, Any], site: OpenSite, source: OpenSite | None) -> list[str]:
+    """Return a line for each reader that retention will soon overtake. `source` is the site that a standby copies."""
+    here = Cluster(site.name, site.kafka, site.names)
+    if document["unreachable"] or document["quorum"] is None:
+        return []
+    with suppress(FinalityError):  # A server has just become unreachable, which the next status shows.
+        if document["role"] == "active":
+            return reader_warnings(here)
+        if source is not None and not site.is_mirrored:
+            return copy_warnings(Cluster(source.name, source.kafka, source.names), here)
+    return []
+
+
+def _count_problems(document: dict[str, Any], verdict: Verdict) -> int:
+    """Count the site's system alerts, and the problems that its verdict does not state."""
+    return len(document["alerts"]) + sum(not line.startswith(f"{verdict.text};") for line in document["problems"])
 
 
 def _stopped_components(context: Context, reports: Sequence[ProcessReport], now: int) -> list[str]:
@@ -124,7 +227,8 @@ def roles_of(name: str, names_itself: bool | None, said: Mapping[str, Said]) -> 
     """
     own = said.get(name)
     if own is None:
-        return {"role": "unknown", "generation": None, "debts": []}
+        unknown = {"what": f"the recovery work that is pending at {name} is unknown", "why": "it could not be read"}
+        return {"role": "unknown", "generation": None, "debts": [unknown]}
     newest = max(said.values())
     leader = newest.leads
     debts = []
@@ -148,42 +252,3 @@ def roles_of(name: str, names_itself: bool | None, said: Mapping[str, Said]) -> 
     else:
         role = "active" if names_itself else "standby"
     return {"role": role, "generation": own.generation, "debts": debts}
-
-
-def problems_of(document: dict[str, Any], site: OpenSite | None, active: OpenSite | None) -> list[str]:
-    """One line for each problem of a site. `document` is its status; a site that is None could not be opened."""
-    if site is None or document["unreachable"] or document["role"] not in ("active", "standby"):
-        return []
-    if document["quorum"] is None:
-        return [
-            f"{site.name} is not part of the installation; run 'finality site add {site.name}', or delete it "
-            "from the configuration"
-        ]
-    found: list[str] = []
-    with suppress(FinalityError):  # The other site's document says that it is unreachable.
-        here = Cluster(site.name, site.kafka, site.names)
-        if document["role"] == "active":
-            found += reader_warnings(here)
-        elif active is not None and active is not site:
-            found += filter(None, [standby_problem(document, lag_of(active, site))])
-            found += [] if site.is_mirrored else copy_warnings(Cluster(active.name, active.kafka, active.names), here)
-        else:
-            found += filter(None, [standby_problem(document, [])])
-    return found
-
-
-def standby_problem(document: dict[str, Any], lags: list[dict[str, Any]]) -> str:
-    """Why a standby could not take over now, or "". The limits for its lag are those of a switchover."""
-    name = document["site"]
-    running = sum(row["lives"] is True for row in document["voters"])
-    records = max((row["records"] or 0 for row in lags), default=0)
-    age_ms = max((row["age_ms"] for row in lags), default=0)
-    lag = f"{counted(records, 'record', grouped=True)} ({age_ms / 1000:.0f} s) behind"
-    if running < document["quorum"]:
-        return (
-            f"the standby {name} cannot take over: it has {counted(running, 'running voter')}, needs "
-            f"{document['quorum']}, and is {lag}; start it with 'finality serve --site {name}'"
-        )
-    if records > MAX_BEHIND or age_ms > MAX_AGE_MS:
-        return f"the standby {name} is {lag}; check its copier, and see 'finality site lag'"
-    return ""

@@ -7,7 +7,7 @@ An unreachable server is listed, and the values that depend on it are null.
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 import msgspec
@@ -23,7 +23,7 @@ from finality.site.log_end_positions import tails_of, tips_of
 from finality.site.open_site import OpenSite, open_site, vote_store_of
 from finality.site.status_lines import ACCESS_DENIED
 
-__all__ = ["known_fold", "rows_of", "status_of", "tails_of", "tips_of"]
+__all__ = ["known_fold", "rows_of", "status_of", "tails_of", "tips_of", "unknown_voter"]
 
 _MOVES_S = 5.0  # Voters write their clocks every second, or a little later on a busy machine.
 Views = dict[int, PartitionView]
@@ -36,11 +36,16 @@ def known_fold(boot: str) -> int:
 
 
 def rows_of(
-    site: OpenSite, voters: tuple[str, ...], troubles: list[str], partitions: Iterable[int] = ()
+    site: OpenSite,
+    voters: tuple[str, ...],
+    troubles: list[str],
+    partitions: Iterable[int] = (),
+    goals: Mapping[int, int] | None = None,
 ) -> tuple[Views, set[str]]:
     """Return each partition's votes from Redis, and the voters that are alive, judged by their advancing clocks.
 
-    A line is added to `troubles` for each server that fails. `partitions` limits the read, and defaults to all.
+    A line is added to `troubles` for each server that fails. `partitions` limits the read, and defaults to all. With
+    `goals`, the voters also get a few seconds to reach that index in each partition.
     """
     ledger = vote_store_of(site, "status", "status", timeout_s=5.0)
     reads = dict.fromkeys(partitions or range(site.genesis.partitions), voters)
@@ -49,7 +54,9 @@ def rows_of(
         troubles += ledger.troubles
         lives: set[str] = set()
         deadline = time.monotonic() + _MOVES_S
-        while before and not lives >= set(voters) and time.monotonic() < deadline:
+        while before and time.monotonic() < deadline:
+            if all(voter in lives and _has_reached(voter, after, goals or {}) for voter in voters):
+                break
             time.sleep(0.2)
             after = ledger.exchange((), reads) or after
             lives |= {
@@ -61,6 +68,15 @@ def rows_of(
     finally:
         ledger.close()
     return after, lives
+
+
+def _has_reached(voter: str, views: Views, goals: Mapping[int, int]) -> bool:
+    return all(one in views and quorum_index(views[one].rows, (voter,), 1) >= goal for one, goal in goals.items())
+
+
+def unknown_voter(voter: str) -> dict[str, Any]:
+    """Return the status of a voter about which nothing could be read."""
+    return {"voter": voter, "lives": None, "leads": [], "behind": None, "catching_up": None}
 
 
 def _clock(row: VoterState | None) -> int:
@@ -75,7 +91,7 @@ def status_of(context: Context, name: str) -> dict[str, Any]:
         "epoch": None,
         "fold": None,
         "quorum": None,
-        "voters": [{"voter": voter, "lives": None, "leads": [], "behind": None} for voter in context.site(name).voters],
+        "voters": list(map(unknown_voter, context.site(name).voters)),
         "partitions": [],
         "alerts": [],
         "unreachable": [],
@@ -98,7 +114,10 @@ def status_of(context: Context, name: str) -> dict[str, Any]:
     document["alerts"] = [{**msgspec.to_builtins(told.alert), "since": told.at} for told in opened]
     if rule is None:
         return document
-    views, lives = rows_of(site, rule.voters, troubles)
+    goals = {partition: tip.index for partition, tip in tips.items()}
+    views, lives = rows_of(site, rule.voters, troubles, goals=goals)
+    if not views and not troubles:
+        troubles.append(f"the vote store (Redis) of {name} does not respond")
     document["quorum"] = rule.quorum
     document["partitions"] = [_partition(one, tip, ends.get(one, 0), views.get(one), name) for one, tip in tips.items()]
     document["voters"] = [_voter(voter, views, lives, document["partitions"]) for voter in rule.voters]
@@ -127,7 +146,14 @@ def _partition(partition: int, tip: LogTip, end: int, view: PartitionView | None
 
 
 def _voter(voter: str, views: Views, lives: set[str], partitions: list[dict[str, Any]]) -> dict[str, Any]:
-    """Return a voter's status: the partitions that it leads, and its lag in entries behind the furthest voter."""
+    """Return a voter's status: the partitions that it leads, and its lag in entries behind the furthest voter.
+
+    It is catching up if it has not reached the entries that the log had before the votes were read. Unlike a limit on
+    the lag, that test does not depend on the load.
+    """
+    if not views:
+        return unknown_voter(voter)
+    goals = {row["partition"]: row["published"] for row in partitions}
     behind = None
     if voter in lives:
         heads = {
@@ -138,7 +164,8 @@ def _voter(voter: str, views: Views, lives: set[str], partitions: list[dict[str,
         behind = max((max(0, row["folded"] - heads.get(row["partition"], 0)) for row in partitions), default=0)
     return {
         "voter": voter,
-        "lives": voter in lives if views else None,
+        "lives": voter in lives,
         "leads": [row["partition"] for row in partitions if row["leader"] == voter],
         "behind": behind,
+        "catching_up": voter in lives and not _has_reached(voter, views, goals),
     }

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from typing import Any
 
 from finality.core.plurals import counted
 
-__all__ = ["ACCESS_DENIED", "idle_line", "is_access_denied", "restart_line"]
+__all__ = ["ACCESS_DENIED", "idle_line", "is_access_denied", "quorum_advice", "restart_line"]
 
 ACCESS_DENIED = "login or permission failed: "
 _REDIS_DENIED = re.compile(r"Redis at .+? rejected this user: ")
@@ -24,6 +25,8 @@ def idle_line(document: dict[str, Any]) -> str:
     partitions = document["partitions"]
     if not document["active"] or document.get("role") == "archive" or any(row["lives"] is not False for row in voters):
         return ""
+    if any(row.get("catching_up") for row in voters):
+        return ""
     if any(row["leader"] is not None for row in partitions):  # It stopped a moment ago, or is only slow.
         return ""
     names = [row["voter"] for row in voters]
@@ -31,6 +34,15 @@ def idle_line(document: dict[str, Any]) -> str:
         f"{document['site']}: no voter is running, so no outcomes are decided (VOTERS); start {', '.join(names)}: "
         f"'finality run reconciler --replica {names[0]}'"
     )
+
+
+def quorum_advice(site: str, missing: int, catching_up: Sequence[str]) -> str:
+    """Return what to do about a quorum that lacks `missing` voters. Those in `catching_up` are running already."""
+    start = f"start the stopped voters, for example with 'finality serve --site {site}'"
+    if not catching_up:
+        return start
+    wait = f"wait for {', '.join(catching_up)} to catch up, and read the log if that takes long"
+    return wait if len(catching_up) >= missing else f"{start}; then {wait}"
 
 
 def restart_line(process: dict[str, Any]) -> str:

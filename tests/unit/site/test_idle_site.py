@@ -6,7 +6,6 @@ import pytest
 
 from finality.cli.site import judge
 from finality.core.errors import DependencyError, Failed
-from finality.site.roles import standby_problem
 from finality.site.status import idle_line
 
 
@@ -34,21 +33,6 @@ def test_site_without_running_voters_shows_the_start_command():
 )
 def test_no_idle_warning_unless_active_site_has_no_running_voter(other):
     assert idle_line(other) == ""
-
-
-@pytest.mark.parametrize(
-    ("lives", "records", "age_ms", "said"),
-    [
-        ((True, True, False), 10_000, 30_000, ""),
-        ((True, False, False), 0, 0, "cannot take over: it has 1 running voter, needs 2"),
-        ((True, True, True), 22_000, 1_000, "is 22,000 records (1 s) behind"),
-        ((True, True, True), None, 31_000, "(31 s) behind"),
-    ],
-)
-def test_a_standby_that_is_dead_or_far_behind_is_a_problem(lives, records, age_ms, said):
-    problem = standby_problem({**document(lives), "quorum": 2}, [{"records": records, "age_ms": age_ms}])
-    assert said in problem
-    assert bool(problem) == bool(said)
 
 
 def test_a_site_without_a_voter_fails_the_status(capsys):

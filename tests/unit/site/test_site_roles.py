@@ -9,11 +9,16 @@ BEGAN = ActiveSite(1, "a", 1)
 TOOK = ActiveSite(2, "b", 1)
 
 
-def test_initial_roles_are_active_standby_or_unknown() -> None:
+def test_initial_roles_are_active_and_standby() -> None:
     said = {"a": Said(BEGAN, False, 1), "b": Said(BEGAN, False, 1)}
     assert roles_of("a", True, said) == {"role": "active", "generation": 1, "debts": []}
     assert roles_of("b", False, said) == {"role": "standby", "generation": 1, "debts": []}
-    assert roles_of("c", None, said) == {"role": "unknown", "generation": None, "debts": []}
+
+
+def test_the_pending_work_of_an_unreachable_site_is_unknown_and_not_empty() -> None:
+    found = roles_of("c", None, {"a": Said(BEGAN, False, 1)})
+    assert found["role"] == "unknown"
+    assert [debt["what"] for debt in found["debts"]] == ["the recovery work that is pending at c is unknown"]
 
 
 def test_old_site_becomes_standby_after_switchover() -> None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Executor
-from contextlib import suppress
 from heapq import nlargest
 from typing import Any, NamedTuple, TypeVar
 
@@ -21,8 +20,7 @@ from finality.runtime.cached_results import TIMEOUT_S, KeptAnswer
 from finality.settings import Context
 from finality.site.dead_letters import letters_of
 from finality.site.fork import takeovers_of
-from finality.site.open_site import OpenSite, open_site
-from finality.site.replication_lag import lag_of
+from finality.site.open_site import OpenSite
 from finality.site.roles import statuses_of
 
 __all__ = ["DeadLetterTopics", "FollowedStatusStore", "StatusStore"]
@@ -31,6 +29,8 @@ _T = TypeVar("_T")
 _RECENT_LETTERS = 10_000  # The dashboard keeps this many of all tenants.
 _RECENT_TAKEOVERS = 5
 _SITES_FRESH_S = 5.0
+_SITES_WAIT_S = 25.0  # A silent site alone takes 8 seconds, and the dashboard waits for 30.
+_FORK_WAIT_S = 5.0  # After this time, the status calls what a failover left behind unknown.
 _LETTERS_FRESH_S = 10.0
 _TAKEOVERS_FRESH_S = 60.0  # Each refresh reads both sites' logs after the point where they diverged.
 _BROKERS_S = 2.0  # A request waits this long for the brokers of another site.
@@ -59,7 +59,10 @@ class StatusStore:
         settings = self._settings()
         if name:
             settings.site(name)
-        return statuses_of(settings, [name] if name else list(settings.sites))
+        return statuses_of(settings, [name] if name else list(settings.sites), self._latest_takeovers)
+
+    def _latest_takeovers(self) -> list[dict[str, Any]]:
+        return takeovers_of(self._settings(), 1)
 
     def unreachable_sites(self) -> list[str]:
         """Return the sites whose Kafka does not respond."""
@@ -110,14 +113,14 @@ class FollowedStatusStore(StatusStore):
         self, settings: Callable[[], Context], open_site: Callable[[], OpenSite], notes: NoteStore, pool: Executor
     ) -> None:
         super().__init__(settings, open_site, notes)
-        self._sites = KeptAnswer("sites", self._read_sites, pool, _SITES_FRESH_S)
+        self._sites = KeptAnswer("sites", super().sites, pool, _SITES_FRESH_S)
         self._takeovers = KeptAnswer("takeovers", super().takeovers, pool, _TAKEOVERS_FRESH_S)
         self._letters = KeptAnswer("dead letters", self._read_letters, pool, _LETTERS_FRESH_S)
 
     def sites(
-        self, name: str = "", freshness: Freshness = Freshness.RECENT, timeout_s: float = TIMEOUT_S
+        self, name: str = "", freshness: Freshness = Freshness.RECENT, timeout_s: float = _SITES_WAIT_S
     ) -> list[dict[str, Any]]:
-        """Return the status of one site or of all. With `Freshness.RECENT`, it is cached and includes `copy_behind`.
+        """Return the status of one site or of all. With `Freshness.RECENT`, it is cached.
 
         A cached status expires during an outage, because an old one would mislead.
         """
@@ -144,18 +147,8 @@ class FollowedStatusStore(StatusStore):
         letters, topics = super().dead_letters()
         return nlargest(_RECENT_LETTERS, letters, key=lambda letter: letter.at), topics
 
-    def _read_sites(self) -> list[dict[str, Any]]:
-        statuses = super().sites()
-        active = next((row["site"] for row in statuses if row["role"] == "active"), "")
-        return [{**row, "copy_behind": self._records_to_copy(active, row)} for row in statuses]
-
-    def _records_to_copy(self, active: str, status: dict[str, Any]) -> int | None:
-        if active and status["role"] == "standby":
-            with suppress(FinalityError):
-                sites = [open_site(self._settings(), name, timeout_s=_BROKERS_S) for name in (active, status["site"])]
-                missing = [partition["records"] for partition in lag_of(*sites)]
-                return None if None in missing else sum(missing)
-        return None
+    def _latest_takeovers(self) -> list[dict[str, Any]]:
+        return self._takeovers(_FORK_WAIT_S)
 
 
 def _last_value(kept: KeptAnswer[_T]) -> _T:

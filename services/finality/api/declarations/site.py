@@ -1,6 +1,6 @@
 """The declarations of the operations on the status of the sites and the audit trail."""
 
-from typing import Annotated, Any, TypedDict
+from typing import Annotated, Any, NotRequired, TypedDict
 
 import msgspec
 
@@ -28,6 +28,8 @@ class SiteStatus(TypedDict):
     problems: list[str]
     processes: list[dict[str, Any]]
     drift: list[Any]
+    copy_behind: NotRequired[int | None]
+    summary: NotRequired[str]
 
 
 class AuditTrail(msgspec.Struct):

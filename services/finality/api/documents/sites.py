@@ -37,20 +37,22 @@ class Voter(msgspec.Struct, kw_only=True):
     """The status of a voter.
 
     `lives` shows whether the voter is alive, and is null if Redis could not report that. `leads` lists the partitions
-    of which it is the leader.
+    of which it is the leader. `catching_up` is true if it is running, but has not reached the end of the log.
     """
 
     name: str
     lives: bool | None
     leads: list[int]
     behind: int | None
+    catching_up: bool | None = None
 
 
 class SiteRow(msgspec.Struct, kw_only=True):
     """The status of a site.
 
     `role` is active, standby, archive or unknown. `copy_behind` is a standby's replication lag in records. `here` is
-    true if the responding API reads this site's log.
+    true if the responding API reads this site's log. `summary` is one sentence about all sites, and is the same in
+    every row. `problems` lists what is wrong at this site, besides its system alerts.
     """
 
     name: str
@@ -62,6 +64,8 @@ class SiteRow(msgspec.Struct, kw_only=True):
     debts: list[str]
     unreachable: list[str]
     here: bool = False
+    summary: str = ""
+    problems: list[str] = []
 
 
 class Alert(msgspec.Struct, kw_only=True):
@@ -116,7 +120,8 @@ class DrillRow(msgspec.Struct, kw_only=True):
     """A failover drill (docs/recover/DRILLS.md).
 
     `worse` lists the measurements that got much worse than before. `report` is the URL of its page, or "" if there is
-    none or the caller may not see it.
+    none or the caller may not see it. `recovery_ms` is the recovery time, and `stranded` the number of records that
+    only the old site had. Null means unknown.
     """
 
     id: str
@@ -127,6 +132,8 @@ class DrillRow(msgspec.Struct, kw_only=True):
     missed: int | None
     worse: list[str]
     report: str = ""
+    recovery_ms: int | None = None
+    stranded: int | None = None
 
 
 class TakeoverRow(msgspec.Struct, kw_only=True):

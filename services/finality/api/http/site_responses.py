@@ -16,13 +16,13 @@ from finality.api.http.timestamps import time_of
 __all__ = ["alerts_of", "partition_of_row", "sites_for", "takeovers_for"]
 
 _HIDDEN = "a server cannot be reached"
+_HIDDEN_PROBLEM = "the site has a problem; a token for all tenants shows the details"
 
 
 def sites_for(documents: Sequence[Mapping[str, Any]], principal: Principal, here: str) -> list[SiteRow]:
     """Return the sites as this caller may see them.
 
-    `documents` are those of `finality site status --json`, with `copy_behind`. `here` is the site whose log the API
-    reads.
+    `documents` are those of `finality site status --json`. `here` is the site whose log the API reads.
     """
     return [
         SiteRow(
@@ -30,7 +30,13 @@ def sites_for(documents: Sequence[Mapping[str, Any]], principal: Principal, here
             role=row["role"],
             epoch=row["epoch"],
             voters=[
-                Voter(name=one["voter"], lives=one["lives"], leads=one["leads"], behind=one["behind"])
+                Voter(
+                    name=one["voter"],
+                    lives=one["lives"],
+                    leads=one["leads"],
+                    behind=one["behind"],
+                    catching_up=one.get("catching_up"),
+                )
                 for one in row["voters"]
             ],
             partitions=list(map(partition_of_row, row["partitions"])),
@@ -38,6 +44,8 @@ def sites_for(documents: Sequence[Mapping[str, Any]], principal: Principal, here
             debts=[f"{debt['what']}; {debt['why']}" for debt in row["debts"]],
             unreachable=row["unreachable"] if principal.tenants is None else [_HIDDEN] * bool(row["unreachable"]),
             here=row["site"] == here,
+            summary=row.get("summary", ""),
+            problems=[line if principal.tenants is None else _HIDDEN_PROBLEM for line in row.get("problems", ())],
         )
         for row in documents
     ]

@@ -29,6 +29,7 @@ _PUBLIC = (
     "generation",
     "debts",
     "copy_behind",
+    "summary",
 )
 
 

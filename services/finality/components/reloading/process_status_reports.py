@@ -15,11 +15,13 @@ from finality.core.alerts import Failure
 from finality.core.errors import FinalityError
 from finality.core.metrics import MetricSample
 from finality.core.names import Names
+from finality.core.progress import Delay
 from finality.host.shared_resources import Shared
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.connection import KafkaSettings
 from finality.runtime.failure_alerts import FAILURES
 from finality.runtime.service_log import SERVICE_LOG
+from finality.runtime.stages import STAGES
 from finality.settings.fingerprints import fingerprint_of, sections_of
 from finality.settings.scrubbing import scrub, secrets_of
 from finality.site.changes.process_reports import EVERY_S, ProcessReport
@@ -95,6 +97,7 @@ class Reports:
             receivers=tuple(good.context.alerts.receivers) if "validator" in good.selected else (),
             actions=reloader.action_names(),
             index=self._shared.index_path.encode(errors="replace").decode(),
+            delays=self._delays(),
         )
 
     def metrics(self) -> list[MetricSample]:
@@ -106,6 +109,11 @@ class Reports:
             *FAILURES.metrics(),
             *(sample for plugin in needed_plugins(good).values() for sample in plugin.metrics()),
         ]
+
+    def _delays(self) -> tuple[Delay, ...]:
+        delays = sorted(filter(None, (stage.delay() for stage in STAGES.copy())), key=lambda row: row.stage)
+        context = self._reloader.good.context
+        return tuple(msgspec.structs.replace(row, text=scrub(row.text, secrets_of(context))[:_TEXT]) for row in delays)
 
     def _without_secrets(self, failure: Failure) -> Failure:
         text = scrub(failure.text, secrets_of(self._reloader.good.context))

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from typing import Any
 
 import msgspec
 
-from finality.core.alerts import Alert, Failure
+from finality.core.alerts import COMPONENT_FAILED, COMPONENT_STALLED, Alert, Failure
 from finality.core.errors import FinalityError
+from finality.core.progress import Delay
 from finality.kafka.client.read_to_end import last_records
 from finality.site.open_site import OpenSite
 
@@ -20,13 +22,19 @@ __all__ = [
     "failure_alerts",
     "missing_components",
     "processes_of",
+    "reports_once_started",
+    "running_voters",
     "settings_status",
+    "stage_problems",
 ]
 
 EVERY_S = 10.0  # between two reports of a process
 _STALE_MS = 45_000
 _GRACE_MS = 300_000  # A change takes a while to reach every process.
 _RECORDS = 2_000
+_STAGE_ALERTS = (COMPONENT_FAILED, COMPONENT_STALLED)
+_RUNNING_MS = 20_000  # A process that has missed two reports may have been killed.
+_START_S = 15.0  # A healthy stage shows within this time that its work moves.
 
 
 class ProcessReport(msgspec.Struct, frozen=True):
@@ -34,7 +42,8 @@ class ProcessReport(msgspec.Struct, frozen=True):
 
     `at` is the time of the report and `since` the time at which these settings took effect, both in ms UTC. `sections`
     has the fingerprints from `settings/fingerprints.py`. `reload_error` is why the process cannot use the settings in
-    its files, or "". `plugins` has the last error of each enabled plugin, or "".
+    its files, or "". `plugins` has the last error of each enabled plugin, or "". `delays` has the stages that are
+    starting or make no progress.
     """
 
     process: str
@@ -51,6 +60,7 @@ class ProcessReport(msgspec.Struct, frozen=True):
     receivers: tuple[str, ...] = ()  # of its validator
     actions: tuple[str, ...] = ()  # of its executor, as TENANT/NAME
     index: str = ""  # the absolute path of its job index
+    delays: tuple[Delay, ...] = ()
 
 
 def processes_of(site: OpenSite, now_ms: int) -> list[ProcessReport]:
@@ -59,6 +69,32 @@ def processes_of(site: OpenSite, now_ms: int) -> list[ProcessReport]:
         records = last_records(site.kafka, site.names.processes, 0, _RECORDS)
         return [row for row in current_reports((row.value for row in records), now_ms) if row.site == site.name]
     return []
+
+
+def reports_once_started(site: OpenSite) -> list[ProcessReport]:
+    """The running processes, after a short wait for their stages to start, so that a healthy start is no problem."""
+    deadline_s = time.monotonic() + _START_S
+    while True:
+        reports = processes_of(site, time.time_ns() // 10**6)
+        if time.monotonic() >= deadline_s or not any(row.is_starting for one in reports for row in one.delays):
+            return reports
+        time.sleep(1.0)
+
+
+def running_voters(reports: Iterable[ProcessReport], now_ms: int) -> set[str]:
+    """The voters that have a running process, whether or not they vote. Its name is SERVICE/VOTER@HOST:PID."""
+    roles = [row.process.rpartition("@")[0].partition("/") for row in reports if now_ms - row.at < _RUNNING_MS]
+    return {voter for service, _, voter in roles if voter and service != "learner"}
+
+
+def stage_problems(reports: Iterable[ProcessReport]) -> list[str]:
+    """One line for each stage that is starting or makes no progress, unless a system alert already reports it."""
+    return [
+        f"the {row.stage} in {report.process} {row.text}"
+        for report in reports
+        for row in report.delays
+        if not any(one.subject == row.stage and one.name in _STAGE_ALERTS for one in report.failures)
+    ]
 
 
 def current_reports(values: Iterable[bytes | None], now_ms: int) -> list[ProcessReport]:

@@ -8,11 +8,12 @@ from typing import NamedTuple
 from finality.core.errors import DependencyError, Failed, IntegrityFault, UsageError
 from finality.core.interfaces import ActiveSite
 from finality.core.plurals import counted
+from finality.site.status_lines import quorum_advice
 
-__all__ = ["RECENT_S", "Move", "ObservedSite", "TakeoverRequest", "judge"]
+__all__ = ["FIRST_FOLD", "RECENT_S", "Move", "ObservedSite", "TakeoverRequest", "judge"]
 
 RECENT_S = 3600.0  # For this long, repeating a command resumes its takeover and never reverses it.
-_FIRST_FOLD = 2
+FIRST_FOLD = 2
 
 
 class TakeoverRequest(NamedTuple):
@@ -44,6 +45,7 @@ class ObservedSite(NamedTuple):
     - `before`: the site that was active before `leads`.
     - `is_member`: whether the log lists voters for this site.
     - `has_missed_takeover`: whether `leads` comes from the log, because the control topic does not record it.
+    - `catching_up`: its voters whose process is running, but which do not vote yet.
     """
 
     trouble: str = ""
@@ -51,7 +53,7 @@ class ObservedSite(NamedTuple):
     age_s: float = 0.0
     is_forced: bool = False
     epoch: int = 1
-    fold: int = _FIRST_FOLD
+    fold: int = FIRST_FOLD
     generation: int = 1
     quorum: int = 1
     voters: Mapping[str, int] = {}
@@ -61,6 +63,7 @@ class ObservedSite(NamedTuple):
     before: str = ""
     is_member: bool = True
     has_missed_takeover: bool = False
+    catching_up: tuple[str, ...] = ()
 
 
 class Move(NamedTuple):
@@ -142,17 +145,18 @@ def _check_target(move: Move, target: ObservedSite) -> None:
         )
     if target.quarantined:
         raise IntegrityFault("QUARANTINED", f"{name} computed different results: {target.quarantined}")
-    if target.fold < _FIRST_FOLD:
+    if target.fold < FIRST_FOLD:
         raise Failed(
-            f"takeovers need fold version {_FIRST_FOLD}; upgrade all voters, then run 'finality site fold "
-            f"{_FIRST_FOLD}'"
+            f"takeovers need fold version {FIRST_FOLD}; upgrade all voters, then run 'finality site fold {FIRST_FOLD}'"
         )
     if len(target.voters) < target.quorum:
-        raise Failed(
-            f"{name} has {counted(len(target.voters), 'running voter')}, but its quorum is {target.quorum}; start the "
-            f"others with 'finality run standby --site {name}'"
-        )
-    old = [voter for voter, version in target.voters.items() if version < _FIRST_FOLD]
+        running = counted(len(target.voters) + len(target.catching_up), "running voter")
+        state = f"but its quorum is {target.quorum}"
+        if target.catching_up:
+            state = f"but only {len(target.voters)} can vote yet, and its quorum is {target.quorum}"
+        advice = quorum_advice(name, target.quorum - len(target.voters), target.catching_up)
+        raise Failed(f"{name} has {running}, {state}; {advice}")
+    old = [voter for voter, version in target.voters.items() if version < FIRST_FOLD]
     if old:
         raise Failed(
             f"these voters at {name} run a release that does not support takeovers: {', '.join(sorted(old))}; upgrade "

@@ -5,12 +5,14 @@ from __future__ import annotations
 from math import inf
 from time import time
 
+from finality.clock import SystemClock
 from finality.core.errors import DependencyError, FinalityError
 from finality.core.interfaces import ActiveSite
 from finality.core.log.control_topic import ControlLog
 from finality.kafka.client.concurrent_calls import map_concurrently
 from finality.kafka.client.read_to_end import read_to_end
 from finality.settings import Context
+from finality.site.changes.process_reports import processes_of, running_voters
 from finality.site.open_site import OpenSite, open_site
 from finality.site.replication_lag import lag_of
 from finality.site.status import known_fold, rows_of, tips_of
@@ -100,6 +102,10 @@ def _seen(site: OpenSite) -> ObservedSite:
         return seen._replace(
             trouble=troubles[0] if troubles else f"the vote store (Redis) of {site.name} does not respond"
         )
+    if len(lives) < rule.quorum:
+        now_ms = SystemClock().wall_ns() // 10**6
+        running = running_voters(processes_of(site, now_ms), now_ms)
+        seen = seen._replace(catching_up=tuple(name for name in rule.voters if name in running - lives))
     boots = {name: [view.rows[name].boot for view in views.values() if name in view.rows] for name in lives}
     return seen._replace(
         quorum=rule.quorum, voters={name: min(map(known_fold, rows), default=0) for name, rows in boots.items()}

@@ -86,11 +86,15 @@ class Alarms:
 
     def site_wide(self, warnings: Sequence[str]) -> list[Alert]:
         """Return an alert for the first warning of each kind. A warning starts with the name of its alert."""
+        site = self._replica.home.site
         found: dict[str, Alert] = {}
         for line in warnings:
-            name, _, text = line.partition(": ")
-            cause = "READER" if name == "RETENTION" else text.partition(" ")[0]
-            found.setdefault(name, Alert(name, self._replica.home.site, self._name, 0, cause, line))
+            if line.startswith("SITE_UNAVAILABLE"):
+                alert = Alert("SITE_UNAVAILABLE", site, self._name, 0, line.split()[1], line)
+            else:
+                cause = "READER"
+                alert = Alert("RETENTION", site, self._name, 0, cause, line)
+            found.setdefault(alert.name, alert)
         return list(found.values())
 
     def waits_ns(self, now: int) -> int:

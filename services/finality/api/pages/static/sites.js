@@ -14,25 +14,44 @@ const ROLES = {
   unknown: 'is unreachable',
 }
 
-const leads = (voter) => (voter.leads.length ? voter.leads.map((number) => `p${number}`).join(', ') : 'none')
+const state = (voter) => (voter.catching_up ? badge('unproven', 'Catching up') : badge(...LIVES[voter.lives]))
 
-function leader(site, { leader: name }) {
+function leads(voter) {
+  if (voter.lives === null) return 'unknown'
+  return voter.leads.length ? voter.leads.map((number) => `p${number}`).join(', ') : 'none'
+}
+
+function leader(site, { leader: name, behind }) {
   if (name) return users(name)
+  if (behind === null) return 'unknown' // Redis could not be read.
   return site.role === 'active' ? element('strong', { class: 'missed' }, 'No leader') : 'none'
 }
 
-function site(row) {
+function lag({ role, copy_behind: records }) {
+  if (records === null) return role === 'standby' ? ['Replication lag', 'Unknown'] : null
+  return ['Replication lag', records ? plural(records, 'record') : 'None']
+}
+
+/** A site that could not be read may have left work for the others too. */
+function pendingWork({ role, debts }, isComplete) {
+  if (role === 'unknown') return 'Unknown'
+  if (debts.length) return element('ul', {}, debts.map((debt) => element('li', {}, users(debt))))
+  return isComplete ? 'None' : 'Unknown while another site is unreachable'
+}
+
+function site(row, isComplete) {
   const partitions = row.partitions.map((one) => [`${row.name} ${one.partition}`,
     [`p${one.partition}`, leader(row, one), count(one.input), count(one.published), count(one.behind)]])
   const voters = row.voters.map((one) => [`${row.name} ${one.name}`,
-    [users(one.name), badge(...LIVES[one.lives]), leads(one), count(one.behind)]])
+    [users(one.name), state(one), leads(one), count(one.behind)]])
   return section(`site-${encodeURIComponent(row.name)}`, [users(row.name), element('span', { class: 'place' }, ` ${row.role}`)],
     element('p', {}, `This site ${ROLES[row.role] ?? 'has an unknown role'}.`),
     row.unreachable.length ? notice('Unreachable', [users(row.unreachable.join(', ')), '. The figures below may be incomplete.']) : null,
+    row.problems.map((problem) => notice('Problem', users(problem))),
     facts([
       ['Epoch', count(row.epoch)],
-      row.copy_behind === null ? null : ['Replication lag', row.copy_behind ? plural(row.copy_behind, 'record') : 'None'],
-      ['Pending recovery work', row.debts.length ? element('ul', {}, row.debts.map((debt) => element('li', {}, users(debt)))) : 'None'],
+      lag(row),
+      ['Pending recovery work', pendingWork(row, isComplete)],
     ], 'card'),
     partitions.length ? table('Partitions', ['Partition', 'Leader', '#Input', '#Certified', '#Pending'], partitions, 'figures') : null,
     voters.length ? table('Replicas, with their lag in log entries', ['Replica', 'State', 'Leader of', '#Lag'], voters, 'figures') : null)
@@ -51,7 +70,7 @@ const alertList = (alerts) => element('ul', { class: 'alerts card' }, alerts.map
 
 const left = (row) => {
   if (row.trouble) return ['Unknown: ', users(row.trouble)]
-  if (!row.not_copied && !row.owed && !row.changed) return 'Nothing'
+  if ([row.not_copied, row.owed, row.changed].every((number) => number === 0)) return 'Nothing'
   return [`${plural(row.not_copied, 'record')} not replicated, ${count(row.owed)} not yet recovered, ${plural(row.changed, 'job')} with a changed outcome`]
 }
 
@@ -59,9 +78,13 @@ const takeoverTable = (rows) => table('Newest first', ['Started', 'From', 'To', 
   [`${row.epoch}`, [time(row.at), users(row.old || 'unknown'), users(row.new || 'unknown'), row.planned === null ? 'unknown' : row.planned ? 'planned' : 'forced', left(row)]]))
 
 function draw({ sites, alerts, takeovers, letters }) {
+  const rows = sites instanceof Refused ? [] : sites
+  const unread = rows.filter((row) => row.role === 'unknown').map((row) => row.name)
   return [
-    section('alerts', 'System alerts', part(alerts, alertList, 'No system alert is open.')),
-    part(sites, (rows) => rows.map(site), 'No site is configured.'),
+    rows[0]?.summary ? element('p', { id: 'summary', class: 'lead card' }, users(rows[0].summary)) : null,
+    section('alerts', 'System alerts', part(alerts, alertList, unread.length ? 'No open system alert is known.' : 'No system alert is open.'),
+      unread.length ? element('p', {}, 'The alerts of ', users(unread.join(', ')), ' could not be read.') : null),
+    part(sites, () => rows.map((row) => site(row, !unread.length)), 'No site is configured.'),
     section('takeovers', 'Failovers', part(takeovers, takeoverTable, 'There has been no failover.')),
     section('letters', 'Rejected records', letters === null ? element('p', {}, 'Only operators can see rejected records.') : part(letters, () => table(`The newest ${letters.length}`, ['Position', 'Source', 'Cause', 'Time'],
         letters.map((row) => [row.place, [users(row.place), users(row.source), [element('code', {}, row.code), ' ', users(row.detail)], time(row.at)]])), 'No record has been rejected.')),
