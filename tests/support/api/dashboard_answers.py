@@ -225,8 +225,10 @@ DRILLS = [
         scenario="primary-killed" if day % 2 else "network-cut",
         verdict="missed" if day == 15 else "met",
         certified_ms=None if day == 6 else 9_400 if day == 15 else 2_100 + 173 * day % 700,
+        recovery_ms=None if day == 6 else 9_600 if day == 15 else 2_300 + 173 * day % 700,
         missed=1_320 if day == 15 else 12,
-        worse=["certified_ms", "missed"] if day == 15 else [],
+        stranded=1_580 if day == 15 else 270,
+        worse=["recovery_ms", "stranded"] if day == 15 else [],
     )
     for day in range(1, 19)
 ]

@@ -14,10 +14,13 @@ def test_report_is_visible_only_to_callers_with_all_tenants(tmp_path: Path) -> N
     (folder / "report.html").write_text("<!doctype html><title>A drill</title>")
     (tmp_path / "report.html").write_text("another file")
     figures = {"at": 1000, "scenario": "s", "verdict": "met", "certified_ms": 5, "missed": 0, "worse": []}
+    figures |= {"recovery_ms": 4_700, "stranded": None}
     case = ApiCase(tmp_path, (), drills=lambda: [{"report": str(folder), **figures}])
     case.principals["acme"] = Principal("a", "admin", frozenset({"acme"}))
     with case.client() as client:
         (drill,) = client.get("/api/v1/drills").json()
+        assert drill["recovery_ms"] == 4_700
+        assert drill["stranded"] is None
         page = client.get(drill["report"])
         assert page.status_code == 200
         assert page.text == "<!doctype html><title>A drill</title>"

@@ -87,6 +87,8 @@ def case(tmp_path_factory: pytest.TempPathFactory, applied: list[Applied]) -> It
                 "verdict": "met",
                 "certified_ms": 5,
                 "missed": 0,
+                "recovery_ms": 7,
+                "stranded": 0,
                 "worse": [],
             }
         ],

@@ -72,6 +72,8 @@ def _drill(row: dict[str, Any], sees_all: bool) -> DrillRow:
         verdict=row["verdict"],
         certified_ms=row["certified_ms"],
         missed=row["missed"],
+        recovery_ms=row["recovery_ms"],
+        stranded=row["stranded"],
         worse=row["worse"],
         report=f"/api/v1/drills/{quote(folder.name, safe='')}/report" if has_page else "",
     )
