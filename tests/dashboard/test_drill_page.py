@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import os
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -15,11 +17,21 @@ from support.web.chromium import chromium
 
 OPEN = Path(__file__).with_name("open_pages.py")
 USUAL = ["missed", "hostile"]  # each page takes ten seconds
+NEEDS_CHROMIUM = pytest.mark.skipif(
+    not shutil.which("chromium") and not os.environ.get("CI"),
+    reason="Chromium is not installed. Only CI installs it, because that needs root.",
+)
 BAD = """<!DOCTYPE html><html><title>Bad</title><body><img src="https://nowhere.invalid/x.png">
 <p style="width: 2000px">wide</p><script>console.error("said")</script></body></html>"""
 
 
-@pytest.mark.parametrize("names", [USUAL, pytest.param(sorted(REPORTS.keys() - USUAL), marks=pytest.mark.release)])
+@pytest.mark.parametrize(
+    "names",
+    [
+        pytest.param(USUAL, marks=NEEDS_CHROMIUM),
+        pytest.param(sorted(REPORTS.keys() - USUAL), marks=pytest.mark.release),
+    ],
+)
 def test_drill_page_passes_the_browser_checks(tmp_path: Path, names: list[str]) -> None:
     pages = {name.replace(" ", "-"): page_of(REPORTS[name]) for name in names} | {"bad": BAD}
     for name, text in pages.items():

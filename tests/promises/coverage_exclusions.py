@@ -6,7 +6,7 @@ The name of a field also covers its nested fields.
 FIELDS = {
     "metadata.namespace": "It only gives the tenant before a contract is stored.",
     "spec.pingId": "It only gives a ping its name before the event is stored.",
-    "spec.agent": "The node agent acts on processes, which the company does not have. The suite `agent` covers it.",
+    "spec.agent": "The node agent acts on processes, which the company does not have. tests/systems/agent covers it.",
     "spec.cascade": "It needs a source that keeps each family of jobs in one partition, and the company has none.",
     "spec.follow": "With `latest`, an edit changes the terms of an open run, so a run cannot target one term.",
     "spec.jobLease": "It needs workers that hold leases. The company's jobs report without them.",

@@ -1,7 +1,10 @@
 """The simulated company on two real sites for 45 minutes, with a fault every 35 seconds.
 
 A process that restarts loses whatever it has leaked. The only kill therefore comes first and the only failover last,
-and the two processes are measured in between. FINALITY_SOAK_MINUTES and FINALITY_SOAK_SEED change the run.
+and the two processes are measured in between. The soak fails if the judge finds a violation, or if a resource's median
+in the last third of the run exceeds that in the middle third by more than `levels.py` allows.
+
+Run it on an otherwise idle machine. FINALITY_SOAK_MINUTES (8 or more) and FINALITY_SOAK_SEED change the run.
 """
 
 from __future__ import annotations

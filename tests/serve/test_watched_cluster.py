@@ -1,4 +1,4 @@
-"""`finality serve` at a real Kubernetes API server. The suites `kubernetes` and `kubelet` have the long tests.
+"""`finality serve` at a real Kubernetes API server. `tests/systems` has the long tests.
 
 The CRDs of Argo, Tekton and Ray are minimal ones of our own. The test stands in for their controllers.
 """

@@ -2,6 +2,9 @@
 
 `install` wraps `subprocess.Popen`, `os.kill` and `os.killpg`, so it does not matter which helper starts or kills a
 service. A drill or a demo starts services of its own, so it installs the watch too and writes to the same report.
+
+A service has crashed if it died of a signal that the test did not send, died of an unexpected exception, or logged one.
+The watcher does not see Pods, and of a service that a test starts in a shell it sees only what the shell prints.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 All processes of one fork server share its hash seed. Replicas must agree whatever their seeds are, so consecutive
 services of the launcher come from different servers.
+
+A command starts in a new Python if the test changes a variable that does not start with `FINALITY_`, or passes
+`fresh=True`. `FINALITY_TEST_FORK=0` turns forking off.
 """
 
 from __future__ import annotations

@@ -1,6 +1,16 @@
 """Plays a seeded sequence of faults against a real installation, and judges it.
 
 Usage: PYTHONPATH=tests python -m systems.nemesis.play LAYOUT SEED [--minutes 10] [--fault NAME:SECONDS ...]
+
+A run with a known truth starts every second. The seed decides the faults and the runs, but not their timing. A sequence
+takes about a quarter of an hour. It needs root, because it mounts a small disk and starts containers. The layouts are:
+
+- `one`: one `finality serve`, one broker and one Redis.
+- `quorum`: three brokers, three voters, and Redis with a replica and Sentinel.
+- `two-sites`: one `finality serve` and one broker at each site, with a separate link between them.
+- `compose`: `compose.yaml`, whose containers are paused and disconnected.
+
+A wrong clock is a stand-in that shifts the time within one Python process.
 """
 
 import argparse

@@ -1,4 +1,4 @@
-"""What the relay does when it cannot subscribe. The suite `orchestrators` runs it with real versions of Prefect."""
+"""What the relay does when it cannot subscribe. `tests/systems/orchestrators` runs it with the real Prefect."""
 
 import asyncio
 from types import SimpleNamespace

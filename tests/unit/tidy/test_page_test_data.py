@@ -1,4 +1,4 @@
-"""The testing guide lists the data sets that tests read from outside the repository."""
+"""The manual lists the data sets that tests read from outside the repository."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ import pytest
 
 from support.tree import ROOT, python_files, text_of
 
-SECTION = (ROOT / "docs/internals/TESTING.md").read_text("utf-8").partition("## Outside data")[2].partition("\n## ")[0]
-ROWS = re.findall(r"^\| (`.*?) \|(.*)$", SECTION, re.M)
+PAGE = (ROOT / "docs/internals/TEST-DATA.md").read_text("utf-8")
+ROWS = re.findall(r"^\| (`.*?) \|(.*)$", PAGE, re.M)
 USE = re.compile(r'(?:outside_data(\.parent)?|"FINALITY_DATA", ""\)\)) / "([\w-]+)')
 
 
