@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from enum import StrEnum
 from math import inf
 from pathlib import Path
@@ -11,8 +12,10 @@ import typer
 
 from finality.cli.context import context_of
 from finality.components.launch import Launch
+from finality.components.reloading.rebuild_components import SUPERVISOR
 from finality.components.reloading.run_process import Logging, Origin, run_process
 from finality.components.table import COMPONENTS
+from finality.core.errors import UsageError
 from finality.host.host import Host
 from finality.host.runner import Policy, Runner
 from finality.host.shared_resources import Shared
@@ -51,6 +54,7 @@ StartLocked = Annotated[
         help="Listen on an external address before the first API token exists, and reject all callers until then.",
     ),
 ]
+Slot = Annotated[str, typer.Option(help="Partitions to handle: k/n selects those whose number mod n is k.")]
 
 
 def run(
@@ -58,7 +62,7 @@ def run(
     service: Annotated[Service, typer.Argument(help="Service to run.")],
     site: Annotated[str, typer.Option(help="Site from the configuration.")] = "",
     replica: Annotated[str, typer.Option(help="Voter ID.")] = "r1",
-    slot: Annotated[str, typer.Option(help="Partitions to handle: k/n selects those whose number mod n is k.")] = "0/1",
+    slot: Slot = "0/1",
     origin: Annotated[
         str,
         typer.Option(
@@ -88,6 +92,14 @@ def run(
         Path | None, typer.Option(help="api: folder of drill reports. Default: .finality/drills.")
     ] = None,
     start_locked: StartLocked = False,
+    follow_role: Annotated[
+        bool,
+        typer.Option(
+            "--follow-role",
+            envvar="FINALITY_FOLLOW_ROLE",
+            help="Start, pause and restart the service as the role of its site changes, as 'finality serve' does.",
+        ),
+    ] = False,
 ) -> None:
     """Run one service in the foreground. SIGTERM stops it gracefully, and SIGHUP reloads its settings.
 
@@ -100,6 +112,8 @@ def run(
     # The Kubernetes collector needs no site, because it can report over HTTP.
     if context.sites or service.value != "kubernetes":
         context.site(name)
+    if service.value == "copier" and len(context.sites) < 2:
+        raise UsageError(f"the copier needs a second site, but {context.path} has only one")
     row = COMPONENTS[service.value]
     bound = {"service": service.value, "site": name, **({"replica": replica} if row.has_replica else {})}
     logging = Logging(context, log_format, log_level, bound)
@@ -114,12 +128,36 @@ def run(
             row.require_usable(shared.context)
         return row.build(launch)
 
-    policy = Policy(
-        inf if service.value == "ingest" and origin else wait,
-        is_main=True,
-        origin=origin or ("primary" if service.value == "copier" else ""),
-        turn=launch.turn if row.has_replica else 0,
-    )
-    main = Runner(bound, build, policy)
-    settings = Origin(lambda: load_context(context.path), lambda _: [service.value])
-    run_process(Host(logging.form), main, launch, logging, settings, http)
+    host = Host(logging.form)
+    component = service.value
+    reads_other_site = component == "ingest" and bool(origin)
+    if follow_role and row.has_generation and len(context.sites) > 1 and not reads_other_site:
+        row.require_usable(context)
+        component = "reconciler" if component == "standby" else component
+        main = Runner(
+            bound | {"service": SUPERVISOR}, _supervising(host, launch, component), Policy(wait, is_main=True)
+        )
+    else:
+        policy = Policy(
+            inf if reads_other_site else wait,
+            is_main=True,
+            origin=origin or ("primary" if component == "copier" else ""),
+            turn=launch.turn if row.has_replica else 0,
+        )
+        main = Runner(bound, build, policy)
+    settings = Origin(lambda: load_context(context.path), lambda _: [component])
+    run_process(host, main, launch, logging, settings, http, service.value)
+
+
+def _supervising(host: Host, launch: Launch, component: str) -> Callable[[], Loop]:
+    """Return a function that builds the supervisor of one component. Each reload calls it again."""
+    from finality.components.serve.supervisor import Supervisor
+
+    supervisor: Supervisor | None = None
+
+    def build() -> Loop:
+        nonlocal supervisor
+        supervisor = Supervisor(launch._replace(supervised=True), [component], {}, host.start, supervisor)
+        return supervisor
+
+    return build

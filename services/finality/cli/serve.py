@@ -13,7 +13,7 @@ from typing import Annotated
 import typer
 
 from finality.cli.context import context_of
-from finality.cli.run import LogFormat, LogLevel, StartLocked
+from finality.cli.run import LogFormat, LogLevel, Slot, StartLocked
 from finality.cli.setup import LogTime
 from finality.cli.stack import DIRECTORY, ended_by_signals
 from finality.components.launch import Launch
@@ -76,6 +76,7 @@ def serve(
     start_locked: StartLocked = False,
     private: Annotated[bool, typer.Option("--private", help=_PRIVATE_HELP)] = False,
     local_port: Annotated[int | None, typer.Option(help=_LOCAL_PORT_HELP, min=1, max=65_532)] = None,
+    slot: Slot = "0/1",
 ) -> None:
     """Run a whole site in one process. It creates its topics and changes role after a failover. SIGTERM drains it.
 
@@ -92,7 +93,7 @@ def serve(
     replica = choose_replica(context, name, replica, selected)
     addresses = {"api": listen, "validator": grpc_listen, "scaler": scaler_listen}
     _check_options(selected, addresses, tls_cert, tls_key)
-    check = partial(_require_usable, context, selected)
+    check = partial(_require_usable, context, selected, slot)
     load = settings.load if local else partial(load_context, context.path)
     with ExitStack() as running:
         if local:
@@ -106,12 +107,12 @@ def serve(
         settings.report = _log_choice
         announce = partial(_announce, settings)
         shared = Shared(context, name, index or _INDEXES / f"{context.namespace}.{name}.sqlite")
-        launch = Launch(shared, replica, cert=tls_cert, key=tls_key, drills=drills, supervised=True)
+        launch = Launch(shared, replica, slot, cert=tls_cert, key=tls_key, drills=drills, supervised=True)
         launch = launch._replace(traces=open_traces(labels, SERVICE_LOG), announce=announce, start_locked=start_locked)
         origin = Origin(load, partial(select, only=only or ()))
         host = Host(logging.form)
         build = _builder(host, launch, origin, addresses, partitions or (2 if local else 8), log_time.value, private)
-        run_process(host, Runner(labels, build, Policy(inf, is_main=True)), launch, logging, origin, http)
+        run_process(host, Runner(labels, build, Policy(inf, is_main=True)), launch, logging, origin, http, "serve")
 
 
 def _builder(
@@ -153,7 +154,10 @@ def _check_options(selected: list[str], addresses: dict[str, str], cert: str, ke
         raise UsageError("--grpc-listen needs the validator, which serves the stream; add it to --only")
 
 
-def _require_usable(context: Context, selected: list[str]) -> None:
+def _require_usable(context: Context, selected: list[str], slot: str) -> None:
+    from finality.runtime.build import slot_of
+
+    slot_of(slot, 1)
     for name in selected:
         COMPONENTS[name].require_usable(context)
 

@@ -91,8 +91,8 @@ def _judge(report: dict[str, Any], commands: int) -> None:
         missing.append(f"{counted(unread, 'unread record')} from the source topics of {old}")
     if missing:
         raise Failed(
-            f"{new} is missing {', and '.join(missing)}; wait until 'finality serve' has recovered them, or with "
-            f"separate processes run 'finality run ingest --from {old} --site {new}'"
+            f"{new} is missing {', and '.join(missing)}; wait until ingest has recovered them, or if you start "
+            f"services by hand, run 'finality run ingest --from {old} --site {new}'"
         )
     if commands:
         raise Failed(f"{counted(commands, 'command')} reached only {old}; repeat at {new} those that still apply")

@@ -116,7 +116,6 @@ def _show(document: dict[str, Any]) -> None:
         typer.echo(
             f"{new} works without that; when the site is back, 'finality site status' lists any step that remains"
         )
-    advice = f"next: run 'finality run ingest --from {old} --site {new}' ('finality serve' does this automatically)"
     if document["kind"] == "forced":
-        advice += ", then 'finality site fork' to see what was not replicated"
-    typer.echo(advice)
+        typer.echo("next: run 'finality site fork' to see what was not replicated")
+    typer.echo(f"only if you start services by hand, also run 'finality run ingest --from {old} --site {new}'")

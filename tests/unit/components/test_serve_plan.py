@@ -105,6 +105,7 @@ def test_the_kafka_user_of_serve_has_exactly_the_permissions_of_its_components()
     [
         (["--only", "injest"], "", "did you mean 'ingest'?"),
         (["--only", "copier"], "", "needs a second site"),
+        (["--slot", "2/2"], "", "slot '2/2': write k/n"),
         (["--only", "scaler"], "", "[fleets.NAME]"),
         (["--only", "api", "--grpc-listen", "9"], "", "--grpc-listen needs the validator"),
         (["--scaler-listen", "nowhere"], "", "--scaler-listen 'nowhere'"),

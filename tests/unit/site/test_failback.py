@@ -219,4 +219,4 @@ def test_dry_run_reports_current_step_and_services_to_start(
     assert document["start"] == ["finality run copier --from dr --site primary"]
     _, first, *hints = said.err.splitlines()
     assert [line.removeprefix("  start: ") for line in hints] == document["start"]
-    assert "With 'finality serve', there is nothing to start" in first
+    assert "With 'finality serve', Compose, Helm or systemd, there is nothing to start" in first

@@ -65,12 +65,17 @@ class Origin(NamedTuple):
     select: Callable[[Context], Sequence[str]]
 
 
-def run_process(host: Host, main: Runner, launch: Launch, logging: Logging, origin: Origin, http: str) -> None:
-    """Run `main` until a signal arrives or a component fails. See `Host.run`."""
+def run_process(
+    host: Host, main: Runner, launch: Launch, logging: Logging, origin: Origin, http: str, name: str
+) -> None:
+    """Run `main` until a signal arrives or a component fails. See `Host.run`.
+
+    `name` identifies the process in the site's status and in the audit trail.
+    """
     shared = launch.shared
     selected = origin.select(launch.shared.context)
     has_replica = any(COMPONENTS[name].has_replica for name in selected)
-    role = main.labels["service"] + (f"/{launch.replica}" if has_replica else "")
+    role = name + (f"/{launch.replica}" if has_replica else "")
     trail = Trail(shared.notes if _writes_notes(shared.context, selected) else None, shared.site, role)
     PLUGINS.report = SERVICE_LOG.event
     PLUGINS.called = made_progress

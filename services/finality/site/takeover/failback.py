@@ -186,7 +186,7 @@ def fail_back(
             known = step, missing(view)
             tell(line)
             if known[1]:
-                tell("  With 'finality serve', there is nothing to start. Only if the sites use 'finality run':")
+                tell("  With 'finality serve', Compose, Helm or systemd, there is nothing to start. Otherwise:")
             for command in known[1]:
                 tell(f"  start: {command}")
         if step is Step.DONE or dry_run or (prepare and step is Step.MOVE):
