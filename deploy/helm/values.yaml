@@ -1,10 +1,18 @@
 # One release of this chart runs one site. For a second site, install another release in its own cluster, with `site:
 # dr` and `standby: true`. The files values-small.yaml and values-large.yaml are examples.
 site: primary
-# If true, the site runs the copier and standby replicas instead of ingest and reconcilers.
+# Set this to true for the site that starts as the standby. It does not create the topics, and its voters log in as the
+# Kafka user `standby`. Leave the value as it is after a takeover.
 standby: false
-# A standby replicates from this site.
+# A standby replicates from this site if `failover.enabled` is false. Otherwise it replicates from the active site.
 copyFrom: primary
+
+# With this, the release has ingest, a copier and a validator at either site. All services follow the role of their
+# site, so a takeover needs no upgrade of the release. See docs/operate/HELM.md.
+failover:
+  # `auto` means true with `standby`, with `ingest.alsoFrom`, or if the configuration lists several sites. The chart
+  # cannot read an `existingSecret`, so set it to true in that case.
+  enabled: auto
 
 image:
   repository: finality
@@ -59,7 +67,7 @@ checkBuild:
   resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 2Gi}}
 
 # The small setup: one pod runs `finality serve` instead of the workloads below. The site must have one voter. The pod
-# changes role after a failover, so `standby` and `copyFrom` are not needed. The dashboard is at the Service RELEASE-api.
+# changes role after a failover, so `standby` and `failover` are not needed. The dashboard is at the Service RELEASE-api.
 # `validator.enabled` and `scaler.enabled` add their gRPC Services, and `executor.enabled` mounts the action files.
 serve:
   enabled: false
@@ -102,7 +110,8 @@ voters:
 ingest:
   # Set `external` to let an autoscaler choose the number. This also works for api, executor and indexer.
   replicas: 2
-  # After a switchover or failover, set this to the former site, so that ingest also reads its source topics.
+  # This adds a Deployment that reads the source topics of this formerly active site. With `failover.enabled`, ingest
+  # does that by itself.
   alsoFrom: ""
   resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 1Gi}}
 projector:
@@ -121,7 +130,7 @@ api:
 # The validator sends job alerts (docs/monitor/ALERTS.md). It also serves the gRPC job stream at the Service
 # RELEASE-validator, which requires an API token.
 validator:
-  # With `auto`, the validator runs without the gRPC Service and needs no token.
+  # With `auto`, the validator runs without the gRPC Service and needs no token. `failover.enabled` also turns it on.
   enabled: auto
   resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 1Gi}}
 

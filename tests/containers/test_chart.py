@@ -54,7 +54,7 @@ def example(name: str) -> dict[str, Any]:
     [
         ("default", {"voter": 3}, {"ingest", "projector"}),
         ("large", {f"voter-{slot}": 3 for slot in range(4)}, {"ingest", "projector-0", "projector-1"}),
-        ("standby", {"voter": 3}, {"copier", "projector"}),
+        ("standby", {"voter": 3}, {"copier", "projector", "ingest", "validator"}),
     ],
 )
 def test_a_site_is_rendered(
@@ -121,6 +121,38 @@ def test_a_persistent_index_is_on_a_volume_that_outlives_the_pod(kind, names, si
         assert {"name": claim["metadata"]["name"], "mountPath": folder} in mounts
         assert claim["metadata"]["name"] not in [volume["name"] for volume in pod["volumes"]]
         assert claim["spec"].get("storageClassName") == {"indexes": "fast"}.get(kind)
+
+
+ONE_SITE = '[sites.primary]\nvoters = ["r0"]\n[sites.primary.kafka]\n"bootstrap.servers" = "a:1"\n# [sites.dr]\n'
+ADDRESSES = {
+    "site": "east",
+    "kafka": {"servers": "a:1"},
+    "redis": {"url": "redis://a"},
+    "kubernetes": {"enabled": False},
+}
+FOR_FAILOVER = {"ingest", "projector", "copier", "validator"}
+
+
+@pytest.mark.parametrize(
+    ("values", "deployments"),
+    [
+        ({"config": ONE_SITE}, {"ingest", "projector"}),
+        ({"config": ONE_SITE + '[sites."dr-2".kafka]\n'}, FOR_FAILOVER),
+        ({"config": 'sites.a.voters = ["r0"]\nsites.b.voters = ["r0"]\n'}, FOR_FAILOVER),
+        (ADDRESSES, {"ingest", "projector", "validator", "api"}),
+        (ADDRESSES | {"extraConfig": "[sites.west]\n"}, FOR_FAILOVER | {"api"}),
+        ({"existingSecret": "own"}, {"ingest", "projector"}),
+        ({"existingSecret": "own", "failover": {"enabled": True}}, FOR_FAILOVER),
+        (STANDBY | {"failover": None}, FOR_FAILOVER),
+        (STANDBY | {"failover": {"enabled": False}}, {"copier", "projector"}),
+    ],
+)
+def test_a_release_with_a_second_site_has_the_services_of_both_roles(values, deployments) -> None:
+    rows = documents(own=values)["own"]
+    assert of_kind(rows, "Deployment").keys() == deployments
+    for spec in (of_kind(rows, "Deployment") | of_kind(rows, "StatefulSet")).values():
+        variables = spec["template"]["spec"]["containers"][0].get("env", ())
+        assert ({"name": "FINALITY_FOLLOW_ROLE", "value": "true"} in variables) == (deployments >= FOR_FAILOVER)
 
 
 def test_a_site_that_took_over_reads_the_old_sources_too() -> None:

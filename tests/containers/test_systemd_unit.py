@@ -56,7 +56,12 @@ def test_exec_start_is_a_valid_command(tmp_path: Path) -> None:
 
 def test_the_unit_of_a_whole_site_differs_only_in_its_command_and_its_state(tmp_path):
     template, own = ({row for row in path.read_text().splitlines() if row[:1] != "#"} for path in (UNIT, SERVE))
-    assert {row.partition("=")[0] for row in template - own} == {"Description", "EnvironmentFile", "ExecStart"}
+    assert {row.partition("=")[0] for row in template - own} == {
+        "Description",
+        "Environment",
+        "EnvironmentFile",
+        "ExecStart",
+    }
     assert {"StateDirectory=finality", "WorkingDirectory=/var/lib/finality"} < own
     (command,) = [row for row in own if row.startswith("ExecStart=")]
     done = finality(*command.replace("$OPTIONS", "--help").split()[1:], folder=tmp_path)

@@ -125,6 +125,9 @@ spec:
       {{- /* It becomes ready before the first token exists, and rejects all callers until then. Older images ignore this. */}}
       {{- $env = append $env (dict "name" "FINALITY_START_LOCKED" "value" "true") }}
       {{- end }}
+      {{- if and $values.failover.enabled (eq (first .args) "run") }}
+      {{- $env = append $env (dict "name" "FINALITY_FOLLOW_ROLE" "value" "true") }}
+      {{- end }}
       {{- if and .scratch $values.index.url $values.index.passwordSecret }}
       {{- $key := dict "name" $values.index.passwordSecret "key" $values.index.passwordKey }}
       {{- $env = append $env (dict "name" "PGPASSWORD" "valueFrom" (dict "secretKeyRef" $key)) }}

@@ -3,7 +3,8 @@ Completes the values in place. Every template includes this first.
 
 `helm upgrade --reuse-values` hides the defaults of a newer chart, so those of later values are repeated here.
 `auto` becomes true if kafka.servers is set. Earlier charts rejected that value, so an upgrade turns nothing on by itself,
-even with tools that only render the chart and cannot tell an upgrade from an installation.
+even with tools that only render the chart and cannot tell an upgrade from an installation. The exception is a release
+with a second site, which gets the services that a takeover needs.
 */ -}}
 {{- define "finality.complete" -}}
 {{- $values := .Values }}
@@ -18,6 +19,12 @@ even with tools that only render the chart and cannot tell an upgrade from an in
 {{- end }}
 {{- $auto := not (empty $values.kafka.servers) }}
 {{- $_ := set $values.validator "grpc" (eq (toString $values.validator.enabled) "true") }}
+{{- if eq (toString $values.failover.enabled) "auto" }}
+{{- $_ := set $values.failover "enabled" (not (empty (include "finality.hasSecondSite" .))) }}
+{{- end }}
+{{- if and $values.failover.enabled (eq (toString $values.validator.enabled) "auto") }}
+{{- $_ := set $values.validator "enabled" true }}
+{{- end }}
 {{- range $section, $name := dict "api" "enabled" "validator" "enabled" "kubernetes" "enabled" "networkPolicy" "fromConfig" }}
 {{- $own := get $values $section }}
 {{- if eq (toString (get $own $name)) "auto" }}{{ $_ := set $own $name $auto }}{{ end }}
@@ -28,7 +35,18 @@ even with tools that only render the chart and cannot tell an upgrade from an in
 {{- end }}
 {{- end }}
 
+{{- /* Not empty if the values show that the installation has more than one site. */ -}}
+{{- define "finality.hasSecondSite" -}}
+{{- $values := .Values }}
+{{- $own := ternary $values.config (printf "[sites.%s]" $values.site) (empty $values.kafka.servers) }}
+{{- $text := ternary (print $values.extraConfig "\n" $own) "" (empty $values.existingSecret) }}
+{{- $sites := list }}
+{{- range regexFindAll `(?m)^[ \t]*\[?[ \t]*sites\.["']?[\w-]+` $text -1 }}{{ $sites = append $sites (regexFind `[\w-]+$` .) }}{{ end }}
+{{- if or $values.standby $values.ingest.alsoFrom (gt (len (uniq $sites)) 1) }}true{{ end }}
+{{- end }}
+
 {{- define "finality.laterDefaults" -}}
+failover: {enabled: auto}
 kafka: {servers: ""}
 redis: {url: ""}
 serve:

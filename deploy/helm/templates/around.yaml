@@ -66,7 +66,7 @@ spec:
 {{- end }}
 {{- range .Values.scaler.scaledObjects }}
 {{- if not $.Values.scaler.enabled }}{{ fail "scaler.scaledObjects needs scaler.enabled" }}{{ end }}
-{{- if and .service (or $.Values.serve.enabled (ternary $.Values.standby (not $.Values.executor.enabled) (eq .service "ingest"))) }}
+{{- if and .service (or $.Values.serve.enabled (ternary (and $.Values.standby (not $.Values.failover.enabled)) (not $.Values.executor.enabled) (eq .service "ingest"))) }}
 {{- fail (printf "scaler.scaledObjects: this release has no Deployment for %s" .service) }}
 {{- end }}
 ---

@@ -49,14 +49,16 @@ With serve.enabled, one workload replaces all others.
 {{- $collector = .Values.collector }}
 {{- $_ := set $services "collector" (dict "own" $collector "user" "collector" "kind" "Deployment" "more" list) }}
 {{- end }}
-{{- if .Values.standby }}
-{{- $more := list "--from" .Values.copyFrom }}
+{{- if or .Values.standby .Values.failover.enabled }}
+{{- /* An image that cannot follow roles rejects the option, instead of replicating the active site to itself. */}}
+{{- $more := ternary (list "--from" .Values.copyFrom) (list "--follow-role") .Values.standby }}
 {{- $_ := set $services "copier" (dict "own" .Values.copier "user" "copier" "kind" "Deployment" "more" $more) }}
-{{- else }}
-{{- $_ := set $services "ingest" (dict "own" .Values.ingest "user" "ingest" "kind" "Deployment" "more" list) }}
-{{- with .Values.ingest.alsoFrom }}
-{{- $_ := set $services "ingest-from" (dict "own" $.Values.ingest "user" "ingest" "kind" "Deployment" "more" (list "--from" .)) }}
 {{- end }}
+{{- if or (not .Values.standby) .Values.failover.enabled }}
+{{- $_ := set $services "ingest" (dict "own" .Values.ingest "user" "ingest" "kind" "Deployment" "more" list) }}
+{{- end }}
+{{- if and .Values.ingest.alsoFrom (not .Values.standby) }}
+{{- $_ := set $services "ingest-from" (dict "own" .Values.ingest "user" "ingest" "kind" "Deployment" "more" (list "--from" .Values.ingest.alsoFrom)) }}
 {{- end }}
 {{- $serves := .Values.serve.enabled }}
 {{- if $serves }}

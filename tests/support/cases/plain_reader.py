@@ -5,6 +5,7 @@ It knows only what any subscriber would know: the topic names, and the header th
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import NamedTuple
 
 from confluent_kafka import Consumer, TopicPartition
@@ -22,10 +23,13 @@ class OutputRecord(NamedTuple):
     entry: bytes
 
 
-def read_output_topic(servers: str, topic: str, partition: int) -> list[OutputRecord]:
-    """Every committed record of a partition, up to its last stable offset."""
+def read_output_topic(
+    servers: str, topic: str, partition: int, login: Mapping[str, object] | None = None
+) -> list[OutputRecord]:
+    """Every committed record of a partition, up to its last stable offset. `login` holds further client settings."""
     consumer = Consumer(
         {
+            **(login or {}),
             "bootstrap.servers": servers,
             "group.id": "foreign",
             "isolation.level": "read_committed",

@@ -33,6 +33,8 @@ SHARED = {
     "setup": {"partitions": 2},
     "voters": SMALL | {"replicas": 1},
     "ingest": SMALL | {"replicas": 1},
+    "copier": SMALL,
+    "validator": SMALL,
     "api": ON,
 }
 PRIMARY = SHARED | dict.fromkeys(("validator", "scaler", "collector", "executor", "kubernetes"), ON)
@@ -144,7 +146,7 @@ def standby(node, site):
 def test_without_kafka_every_pod_runs_and_none_is_ready(release):
     """The scheduler needs only the API server."""
     assert "WARNING: The job index is not kept" in release.notes
-    release.wait(lambda: len(rows := release.containers()) == 13 and all(row.get("started") for row in rows), "starts")
+    release.wait(lambda: len(rows := release.containers()) == 14 and all(row.get("started") for row in rows), "starts")
     time.sleep(12)  # Each readiness probe runs twice.
     assert {row["name"] for row in release.containers() if row["ready"]} <= {"scheduler"}
 
@@ -171,7 +173,7 @@ def test_the_agent_reports_the_usage_of_a_pod(release, site):
     token = release.finality("statefulset/finality-voter", "api token add --name nodes --role producer --tenant '*'")
     release.kubectl(f"""patch secret finality-agent -p '{{"stringData": {{"token": "{token.strip()}"}}}}'""")
     release.kubectl("delete pods -l app.kubernetes.io/component=agent")
-    release.wait(lambda: len(release.containers()) == 13 and not release.unready(), "the agent to be ready")
+    release.wait(lambda: len(release.containers()) == 14 and not release.unready(), "the agent to be ready")
     release.run("measured", "for n in $(seq 16); do echo lost >/dev/full; sleep 1; done; true")
 
     def metrics():
@@ -229,11 +231,14 @@ def test_the_standby_serves_the_replicated_jobs_from_postgresql(site, standby):
 
 @shows_working("ingest-from")
 def test_after_a_switchover_the_second_site_reads_the_source_topics_of_the_first(release, site, standby):
-    standby.finality("deployment/finality-api", "site switchover")  # The copier would exit meanwhile.
-    standby.helm(
-        "upgrade --reuse-values", {"standby": False, "setup": {"enabled": False}, "ingest": {"alsoFrom": "primary"}}
-    )
-    event = json.dumps({"job": "default/canonical/shop/run/stranded", "phase": "FAILED"})
-    replay = "python3 -m finality replay --site primary --source canonical -"
-    release.kubectl(f"exec -i deployment/finality-api -- {replay} <<<'{event}'")
-    standby.site(site.token).job("run/stranded", outcome="VIOLATED")
+    def send_to_the_first_site(name):
+        event = json.dumps({"job": f"default/canonical/shop/run/{name}", "phase": "FAILED"})
+        replay = "python3 -m finality replay --site primary --source canonical -"
+        release.kubectl(f"exec -i deployment/finality-api -- {replay} <<<'{event}'")
+        standby.site(site.token).job(f"run/{name}", outcome="VIOLATED")
+
+    standby.finality("deployment/finality-api", "site switchover")
+    send_to_the_first_site("followed")
+    by_hand = {"standby": False, "setup": {"enabled": False}, "ingest": {"alsoFrom": "primary"}}
+    standby.helm("upgrade --reuse-values --wait --timeout 10m", by_hand | {"failover": {"enabled": False}})
+    send_to_the_first_site("stranded")
