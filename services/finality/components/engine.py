@@ -6,7 +6,6 @@ from functools import partial
 
 from finality.clock import SystemClock
 from finality.components.launch import Launch
-from finality.core.errors import DependencyError, UsageError
 from finality.runtime.build import copier_of, ingest_of, learner_of, reconciler_of, require_copy, slot_of
 from finality.runtime.build_projector import projector_of
 from finality.runtime.collector_lag import CollectorWatch
@@ -22,25 +21,10 @@ def _own(launch: Launch) -> OpenSite:
     return open_site(launch.shared.context, launch.shared.site)
 
 
-def _origin(launch: Launch) -> OpenSite | None:
-    """Open the formerly active site whose source topics ingest reads, or return None.
-
-    Under `finality serve`, errors are made retryable, so that they never stop the active site.
-    """
-    if launch.origin in ("", launch.shared.site):
-        return None
-    try:
-        return open_site(launch.shared.context, launch.origin)
-    except UsageError as error:
-        if launch.supervised:
-            raise DependencyError(f"the source topics of site {launch.origin} cannot be read: {error}") from None
-        raise
-
-
 def ingest(launch: Launch) -> Loop:
     """Build the ingest service, which reads the source topics of its own site or of `launch.origin`."""
     site = _own(launch)
-    origin = _origin(launch)
+    origin = None if launch.origin in ("", site.name) else open_site(site.context, launch.origin)
     loop = ingest_of(site, launch.topics, traces=launch.traces, origin=origin, stands_by=bool(launch.origin))
     if not site.context.topics.allow or launch.topics:
         return loop

@@ -63,6 +63,7 @@ class Policy(NamedTuple):
     - With `may_be_fenced`, losing its role is not fatal.
     - With `gates_readiness`, the process is ready only while this component is.
     - With `restarts`, an error restarts the component instead of ending the process.
+    - With `is_optional`, every error restarts the component, even a wrong setting or an integrity fault.
     - `origin` and `turn` are described at `Stage`.
     """
 
@@ -73,6 +74,7 @@ class Policy(NamedTuple):
     restarts: bool = False
     origin: str = ""
     turn: int = 0
+    is_optional: bool = False
 
 
 class Runner:
@@ -191,9 +193,9 @@ class Runner:
                 raise Failed(f"{self.name} was stuck in a shared resource, so the process must be restarted") from None
             self._report("restarting", "was interrupted, and restarts from its saved position")
             return True
-        except FATAL:
-            raise
         except Exception as error:
+            if isinstance(error, Fenced if self.policy.is_optional else FATAL):
+                raise
             if isinstance(error, FinalityError) and error.disposition is Disposition.RETRY and self._stop.asked:
                 return False
             if self.is_on_trial:
@@ -201,7 +203,7 @@ class Runner:
                 self.trial_error = describe_error(error)
                 return False
             is_misconfigured = isinstance(error, UsageError) and not self._has_worked
-            if not self.policy.restarts or is_misconfigured:
+            if not self.policy.is_optional and (not self.policy.restarts or is_misconfigured):
                 raise
             self._await_restart(error)
             return True
@@ -260,9 +262,10 @@ class Runner:
         self._report("stopped", "has stopped")
 
     def _built(self) -> Loop:
-        """Build the component, and retry on a `UsageError` if the same settings have worked before.
+        """Build the component, and retry on a `UsageError` that may be temporary.
 
-        Such an error can only mean that a file or a server has changed, which may be temporary.
+        That is so if the same settings have worked before, because a file or a server must have changed. It is also so
+        for a supervised component that reads another site, which may be empty or being set up.
         """
         self.pulse.work_sources = []
         try:
@@ -270,7 +273,8 @@ class Runner:
         except FinalityError as error:
             starting = [Work("starting", 0, str(error))]
             self.stage.sample(lambda: starting)
-            if isinstance(error, UsageError) and self.is_built and not self.is_on_trial:
+            may_pass = self.is_built or (self.policy.origin and not self.policy.is_main)
+            if isinstance(error, UsageError) and may_pass and not self.is_on_trial:
                 raise Retry(str(error)) from None
             raise
 

@@ -49,7 +49,7 @@ def read_notes(sites: Mapping[str, KafkaSettings], names: Names) -> tuple[Notes,
         try:
             greet(settings, _GREETING_S)
             _read_all(notes, site, settings, names)
-        except (DependencyError, UsageError) as error:
+        except FinalityError as error:
             away[site] = error
     if len(away) == len(sites):
         raise next(iter(away.values()))

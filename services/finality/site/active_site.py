@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from finality.core.errors import DependencyError, Retry, UsageError
+from finality.core.errors import FinalityError, Retry, UsageError
 from finality.core.interfaces import ActiveSite
 from finality.core.log.control_topic import Numbered
 from finality.kafka.send_command import Build, append_commands, read_control
@@ -22,27 +22,31 @@ __all__ = ["give_command", "give_commands", "leading_site"]
 
 
 def leading_site(context: Context) -> OpenSite:
-    """Return the active site according to the reachable control topics. Raises as `open_site` does."""
+    """Return the active site according to the readable control topics. Raises as `open_site` does.
+
+    Another site that is unreachable, empty or being set up does not matter.
+    """
     names = list(context.sites)
     if len(names) == 1:
         return open_site(context, names[0])
     opened: dict[str, OpenSite] = {}
     found: list[ActiveSite] = []
-    troubles = []
+    troubles: dict[str, FinalityError] = {}
     for name in names:
         try:
             site = open_site(context, name)
             leads = read_control(site.kafka, site.names).leads
-        except DependencyError as error:
-            troubles.append(error)
+        except FinalityError as error:
+            troubles[name] = error
             continue
         opened[name] = site
         found += [leads] if leads is not None else []
     if not found:
-        raise troubles[0]
+        raise next(iter(troubles.values()))
     leader = max(found)
-    if leader.site not in opened:
-        raise next(error for error in troubles)
+    context.site(leader.site)
+    if leader.site in troubles:
+        raise troubles[leader.site]
     return opened[leader.site]
 
 
@@ -76,9 +80,9 @@ def give_commands(
 
 
 def _said_at(context: Context, name: str) -> ActiveSite | None:
-    """Return the active site according to another site's control topic, or None if that is unreachable."""
+    """Return the active site according to another site's control topic, or None if that cannot be read."""
     try:
         site = open_site(context, name)
         return read_control(site.kafka, site.names).leads
-    except DependencyError:
+    except FinalityError:
         return None

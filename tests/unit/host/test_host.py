@@ -60,6 +60,7 @@ def start_all():
     }
     for name, build in builds.items():
         policy = Policy(inf, may_be_fenced=True, gates_readiness=name != "starting", restarts=restarts)
+        policy = policy._replace(is_optional=Path("optional").exists())
         host.start(Runner({"service": name, "site": "a"}, build, policy))
     return Part(lambda part: None)
 
@@ -138,6 +139,16 @@ def test_a_fatal_error_drains_the_others_and_sets_the_exit_code(hosted, error, c
     assert host.process.wait(60) == code
     assert [(row["service"], row["exit_code"]) for row in host.lines("failed")] == [("failing", code)]
     assert host.services("closed") == BUILT
+
+
+@pytest.mark.parametrize("error", ["IntegrityFault('LOG_SHRUNK', 'gone')", "UsageError('it is empty')"])
+def test_no_error_of_an_optional_component_ends_the_process(hosted, tmp_path, error):
+    (tmp_path / "optional").touch()
+    host = hosted(error)
+    host.fail()
+    until(lambda: len(host.lines("running")) > len(BUILT) or host.process.poll() is not None, "a restart")
+    assert host.process.poll() is None
+    assert host.services("component_failed") == host.services("closed") == {"failing"}
 
 
 def test_a_component_that_loses_its_role_does_not_end_the_process(hosted):

@@ -129,13 +129,14 @@ class Supervisor:
         launch = self._launch._replace(origin=task.origin, listen=self._addresses.get(task.component, ""))
         labels = {"service": _label(task, role), "site": self._shared.site}
         labels |= {"replica": launch.replica} if row.has_replica else {}
-        # A lost site may never come back, and the active site is ready without its source topics.
+        # A former site may be lost, empty or being repaired. The active site is ready, and keeps running, without it.
         reads_former_site = task.component == "ingest" and bool(task.origin)
         labels |= {"origin": task.origin} if reads_former_site else {}
         # Events must still be accepted while a shared index is unavailable.
         gates = not reads_former_site and not (self._shared.context.index.url and row.needs_index)
         policy = Policy(inf, may_be_fenced=True, gates_readiness=gates, restarts=not row.is_engine)
         policy = policy._replace(origin=task.origin, turn=launch.turn if row.has_replica else 0)
+        policy = policy._replace(is_optional=reads_former_site)
         return Runner(labels, lambda: row.build(launch), policy)
 
 

@@ -15,7 +15,7 @@ from itertools import islice, takewhile
 
 from finality.core.alerts import TASK_FAILED
 from finality.core.contracts.parse_durations import parse_written_duration
-from finality.core.errors import DependencyError, IntegrityFault, Retry, UsageError
+from finality.core.errors import FinalityError, IntegrityFault, Retry, UsageError
 from finality.core.interfaces import Log
 from finality.core.quorum.snapshot import Snapshot, Unreadable
 from finality.core.quorum.state_topic import decode_commit
@@ -67,7 +67,7 @@ class ArchiveWriter:
                 if self._stream_of(site).name in {stream.name for stream in streams}:
                     self._write_site(site, streams)
                     done.append(name)
-            except (DependencyError, UsageError) as error:
+            except FinalityError as error:
                 self._log.event("archive_skipped", f"the former active site {name} was skipped: {error}", "warning")
         return done
 

@@ -1,4 +1,4 @@
-"""Queries the state of each site before a takeover. An unreachable site is reported, and is not an error."""
+"""Queries the state of each site before a takeover. An unreachable or empty site is reported, and is not an error."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from finality.core.errors import DependencyError, FinalityError
 from finality.core.interfaces import ActiveSite
 from finality.core.log.control_topic import ControlLog
 from finality.kafka.client.concurrent_calls import map_concurrently
+from finality.kafka.client.errors import TopicAbsent
 from finality.kafka.client.read_to_end import read_to_end
 from finality.settings import Context
 from finality.site.changes.process_reports import processes_of, running_voters
@@ -19,6 +20,9 @@ from finality.site.status import known_fold, rows_of, tips_of
 from finality.site.takeover.preconditions import ObservedSite
 
 __all__ = ["Sites", "ask"]
+
+# A site that rejects the credentials is not lost, because it may well be running.
+_LOST = (DependencyError, TopicAbsent)
 
 
 class Sites:
@@ -41,7 +45,7 @@ class Sites:
             try:
                 self.opened[name] = open_site(context, name, timeout_s=self._timeout_s)
                 self.troubles.pop(name, None)
-            except DependencyError as error:
+            except _LOST as error:
                 self.troubles[name] = str(error)
         return self.opened.get(name)
 
@@ -62,7 +66,7 @@ def ask(context: Context, sites: Sites) -> dict[str, ObservedSite]:
 def _seen_or_trouble(site: OpenSite) -> ObservedSite:
     try:
         return _seen(site)
-    except DependencyError as error:
+    except _LOST as error:
         return ObservedSite(trouble=str(error))
 
 
