@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 
 import pytest
+from confluent_kafka import KafkaError
 from confluent_kafka.admin import (  # type: ignore[attr-defined]
     AlterConfigOpType,
     ConfigEntry,
@@ -17,7 +18,9 @@ from finality.core.errors import DependencyError, IntegrityFault, UsageError
 from finality.core.log.genesis import Genesis
 from finality.core.names import PLAIN_TOPICS, Names
 from finality.core.records import GENESIS, KIND
+from finality.kafka.client import read_to_end as offsets
 from finality.kafka.client.connection import KafkaSettings
+from finality.kafka.client.errors import translate
 from finality.kafka.client.read_to_end import end_offsets, read_to_end
 from finality.kafka.setup.create_topics import Applied, KafkaSite, apply, check, read_genesis
 from finality.kafka.setup.topic_plan import new_genesis
@@ -241,3 +244,21 @@ def test_unreachable_cluster_raises_a_dependency_error() -> None:
     nowhere = KafkaSite(KafkaSettings.of({"bootstrap.servers": "127.0.0.1:1"}), Names.of("nowhere"))
     with pytest.raises(DependencyError):
         apply({"dr": nowhere, "primary": nowhere}, wish(), timeout_s=1)
+
+
+def test_setup_waits_until_a_busy_broker_serves_the_new_partitions(kafka: KafkaCase, monkeypatch) -> None:
+    """For each topic, the broker's NOT_LEADER_FOR_PARTITION outlasts the retries of the first request."""
+    asked: set[str] = set()
+    ask_offsets = offsets.ask_offsets
+
+    def ask_a_busy_broker(admin, topic, *more):
+        if topic not in asked:
+            asked.add(topic)
+            raise translate(KafkaError(KafkaError.NOT_LEADER_FOR_PARTITION), topic)
+        return ask_offsets(admin, topic, *more)
+
+    monkeypatch.setattr(offsets, "ask_offsets", ask_a_busy_broker)
+    sites = two_sites(kafka)
+    created = set_up(sites, wish()).created
+    assert asked == {*created["primary"], *created["dr"]}
+    assert check(sites["primary"]) == []

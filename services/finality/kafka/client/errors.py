@@ -33,7 +33,7 @@ __all__ = ["UNCLASSIFIED", "Meaning", "TopicAbsent", "error_of", "explained", "i
 
 
 class TopicAbsent(UsageError):
-    """A topic or partition does not exist (exit 2). It has its own class because setup expects it."""
+    """A topic, a partition or the genesis does not exist (exit 2). Setup and takeovers expect this error."""
 
 
 class Meaning(NamedTuple):
@@ -46,7 +46,9 @@ class Meaning(NamedTuple):
 
 UNCLASSIFIED = Meaning(Disposition.HALT, FinalityError, "this error is not classified, so it is not retried")
 
-_WAIT = Meaning(Disposition.RETRY, Retry, "the cluster is changing leaders or coordinators; retrying")
+_WAIT = Meaning(
+    Disposition.RETRY, Retry, "the cluster is changing leaders or coordinators; check its load if this persists"
+)
 _QUOTA = Meaning(Disposition.RETRY, Retry, "this user's quota is exceeded; retrying. Raise the quota if this persists")
 _REACH = Meaning(Disposition.RETRY, DependencyError, "check that the brokers are running and reachable")
 _SLOW = Meaning(Disposition.RETRY, DependencyError, "the request timed out; check the brokers' load and the network")

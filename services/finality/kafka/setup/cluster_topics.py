@@ -6,11 +6,11 @@ exactly those, and each is reported. The values that the cluster uses instead ar
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from time import monotonic, sleep
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 from confluent_kafka import KafkaError, KafkaException, TopicCollection
 from confluent_kafka.admin import (  # type: ignore[attr-defined]
@@ -21,17 +21,20 @@ from confluent_kafka.admin import (  # type: ignore[attr-defined]
     NewTopic,
 )
 
-from finality.core.errors import DependencyError, UsageError
+from finality.core.errors import DependencyError, Retry, UsageError
 from finality.core.names import Names
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.errors import TopicAbsent, error_of, translate
+from finality.kafka.client.read_to_end import end_offsets
 from finality.kafka.client.watch import ask
-from finality.kafka.setup.refused_settings import report_dropped, without_refused
+from finality.kafka.setup.refused_settings import report_dropped, warn, without_refused
 from finality.kafka.setup.topic_plan import CLUSTERS_OWN, IN_SYNC, TopicPlan, compare
 
-__all__ = ["KafkaSite", "create_missing", "describe_topics", "options_of"]
+__all__ = ["KafkaSite", "create_missing", "describe_topics", "once_ready", "options_of"]
 
 _REFUSED = (KafkaError.INVALID_CONFIG, KafkaError.POLICY_VIOLATION, KafkaError.INVALID_REQUEST)
+_BUSY_FACTOR = 4
+_T = TypeVar("_T")
 
 
 class KafkaSite(NamedTuple):
@@ -71,6 +74,8 @@ def create_missing(admin: AdminClient, site: KafkaSite, plans: list[TopicPlan], 
                 raise
         sleep(0.2)
     _await_leaders(admin, site, names, timeout_s, "check that the brokers are running")
+    for name in created:  # A busy broker is named as a partition's leader long before it serves that partition.
+        once_ready(partial(end_offsets, site.settings, name), timeout_s)
     chosen = [plan for plan in plans if plan.name in created and plan.replication == CLUSTERS_OWN]
     if chosen:
         _protect(admin, site, chosen, timeout_s)
@@ -82,6 +87,23 @@ def create_missing(admin: AdminClient, site: KafkaSite, plans: list[TopicPlan], 
             dropped = [name for name in plan.config if name not in reduced[plan.name].config]
             report_dropped(site.settings.servers, plan, dropped, actual.get(plan.name, {}))
     return created
+
+
+def once_ready(query: Callable[[], _T], timeout_s: float) -> _T:
+    """Run a query about a topic that was just created or seen, and wait out the brokers' passing errors.
+
+    A broker has `timeout_s` to learn of the topic, and four times as long to start serving it.
+    """
+    started_s = monotonic()
+    while True:
+        try:
+            return query()
+        except (TopicAbsent, Retry) as error:
+            if monotonic() - started_s > timeout_s * (_BUSY_FACTOR if isinstance(error, Retry) else 1):
+                raise
+            if isinstance(error, Retry):
+                warn("Kafka is not serving all topics yet; waiting for it")
+        sleep(0.2)
 
 
 def _create_once(

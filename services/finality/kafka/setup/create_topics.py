@@ -15,8 +15,7 @@ input yet.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from time import monotonic, sleep
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import msgspec
 from confluent_kafka.admin import AdminClient
@@ -31,7 +30,7 @@ from finality.kafka.client.connection import KafkaSettings, open_admin
 from finality.kafka.client.errors import TopicAbsent
 from finality.kafka.client.read_to_end import end_offsets, first_record, read_to_end, start_offsets
 from finality.kafka.setup.broker_limits import broker_limits
-from finality.kafka.setup.cluster_topics import KafkaSite, create_missing, describe_topics, options_of
+from finality.kafka.setup.cluster_topics import KafkaSite, create_missing, describe_topics, once_ready, options_of
 from finality.kafka.setup.refused_settings import describe_differences, warn
 from finality.kafka.setup.replication_factor import copies_of
 from finality.kafka.setup.topic_plan import (
@@ -58,7 +57,6 @@ __all__ = [
 ]
 
 _TIMEOUT_S = 30.0
-_T = TypeVar("_T")
 
 
 class GenesisRecord(NamedTuple):
@@ -82,12 +80,12 @@ class Applied(NamedTuple):
 def read_genesis(settings: KafkaSettings, names: Names) -> GenesisRecord:
     """Read a site's genesis from its control topic, which is retained for ever.
 
-    Raises `UsageError` if the site is not set up, and `IntegrityFault` (NO_GENESIS) if the topic starts with another
+    Raises `TopicAbsent` if the site is not set up, and `IntegrityFault` (NO_GENESIS) if the topic starts with another
     record.
     """
     found = _genesis_in(settings, names.control)
     if found is None:
-        raise UsageError(f"topic {names.control} at {settings.servers} is empty; run `finality setup apply`")
+        raise TopicAbsent(f"topic {names.control} at {settings.servers} is empty; run `finality setup apply`")
     return found
 
 
@@ -145,7 +143,7 @@ def require_usable(admin: AdminClient, site: KafkaSite, plans: list[TopicPlan], 
     where = f"Kafka at {site.settings.servers}"
     own = [plan for plan in plans if not plan.foreign]
     try:
-        found = _once_known(lambda: _compare(admin, site, own, timeout_s), timeout_s)
+        found = once_ready(lambda: _compare(admin, site, own, timeout_s), timeout_s)
     except UsageError as error:
         warn(f"the topic settings of {where} were not checked: {error}")
         return
@@ -155,7 +153,7 @@ def require_usable(admin: AdminClient, site: KafkaSite, plans: list[TopicPlan], 
     if not found:
         return
     text = describe_differences(found)
-    if any(_once_known(lambda: end_offsets(site.settings, site.names.topic("input")), timeout_s).values()):
+    if any(once_ready(lambda: end_offsets(site.settings, site.names.topic("input")), timeout_s).values()):
         warn(f"{where} differs from the plan: {text}; 'finality setup check' lists every difference")
         return
     raise UsageError(
@@ -284,7 +282,7 @@ def _settle(
 
 def _require_partitions(admin: AdminClient, site: KafkaSite, record: GenesisRecord, timeout_s: float) -> None:
     topic = site.names.topic("input")
-    count = _once_known(lambda: _count_partitions(admin, site, topic, timeout_s), timeout_s)
+    count = once_ready(lambda: _count_partitions(admin, site, topic, timeout_s), timeout_s)
     if count != record.genesis.partitions:
         raise UsageError(
             f"topic {topic} at {site.settings.servers} has {counted(count, 'partition')}, but the genesis requires "
@@ -296,11 +294,11 @@ def _write_inputs(
     site: KafkaSite, writers: GenesisWriters, record: GenesisRecord, written: dict[str, list[int]], timeout_s: float
 ) -> None:
     topic = site.names.topic("input")
-    empty = _once_known(lambda: _empty_partitions(site, topic, record), timeout_s)
+    empty = once_ready(lambda: _empty_partitions(site, topic, record), timeout_s)
     if empty:
         writers.append("input", empty, record.value)
         written[f"{record.genesis.site}:{topic}"] = empty
-    left = _once_known(lambda: _empty_partitions(site, topic, record), timeout_s) if empty else []
+    left = once_ready(lambda: _empty_partitions(site, topic, record), timeout_s) if empty else []
     if left:
         raise DependencyError(
             f"topic {topic}, partition {left[0]}: the genesis was not confirmed; run 'finality setup apply' again"
@@ -323,20 +321,8 @@ def _empty_partitions(site: KafkaSite, topic: str, record: GenesisRecord) -> lis
     return empty
 
 
-def _once_known(question: Callable[[], _T], timeout_s: float) -> _T:
-    """Run a query about a topic that was just created or seen, and retry while a broker does not know it yet."""
-    deadline = monotonic() + timeout_s
-    while True:
-        try:
-            return question()
-        except TopicAbsent:
-            if monotonic() > deadline:
-                raise
-        sleep(0.2)
-
-
 def _control_of(site: KafkaSite, timeout_s: float) -> GenesisRecord | None:
-    return _once_known(lambda: _genesis_in(site.settings, site.names.control), timeout_s)
+    return once_ready(lambda: _genesis_in(site.settings, site.names.control), timeout_s)
 
 
 def _genesis_in(settings: KafkaSettings, control: str) -> GenesisRecord | None:
