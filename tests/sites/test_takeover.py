@@ -7,12 +7,19 @@ import json
 import signal
 from collections.abc import Callable
 
+import pytest
+
+from finality.core.errors import Fenced
+from finality.core.interfaces import ActiveSite
 from finality.core.records import KIND, TICK
 from finality.kafka.send_command import read_control
 from finality.lab.stack import Stack
 from finality.settings import load_context
 from finality.site.fork import takeovers_of
 from finality.site.open_site import open_site
+from finality.site.takeover import TakeoverRequest
+from finality.site.takeover import run as takeover
+from finality.site.takeover.epoch_command import order
 from support.cases.running import Running
 from support.cases.site_case import SiteCase
 from support.cases.workload import Load, Workload, borg_rows
@@ -113,6 +120,27 @@ def test_a_replaced_site_is_an_archive_even_if_it_certified_the_failover(sites: 
     first, second = finality("--config", here.config, "site", "status", "--json", folder=here.folder).document["sites"]
     assert (first["active"], first["role"], second["role"]) == (False, "archive", "active")
     assert ["failback --prepare" in debt["why"] for debt in first["debts"]] == [True]
+
+
+def test_a_takeover_that_another_one_overtakes_exits_with_5(sites: Callable[..., SiteCase], monkeypatch) -> None:
+    """The other command writes its epoch after this one has checked the sites."""
+    here = sites()
+    _, near = running(here, Workload(borg_rows(300)))
+    for service in near:
+        service.kill()
+    here.take_over("--forced", "--fenced", "killed")
+    judge = takeover.judge
+
+    def judge_and_be_overtaken(*arguments):
+        move = judge(*arguments)
+        order(here.site, ActiveSite(3, "primary", 1), "")
+        return move
+
+    monkeypatch.setattr(takeover, "judge", judge_and_be_overtaken)
+    wanted = TakeoverRequest(planned=False, forced=True, to="dr", accept_fork=True)
+    with pytest.raises(Fenced, match="primary is taking over in epoch 3") as caught:
+        takeover.take_over(load_context(str(here.config)), wanted, 60, print)
+    assert caught.value.exit_code == 5
 
 
 def test_repeatedly_killed_switchover_resumes_and_completes(sites: Callable[..., SiteCase]) -> None:

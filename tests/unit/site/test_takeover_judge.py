@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from math import inf
 from typing import Any
-from unittest.mock import MagicMock, Mock
+from unittest.mock import Mock
 
 import pytest
 
@@ -117,14 +117,14 @@ def test_the_command_that_the_status_advises_is_accepted_at_any_age() -> None:
 
 
 def test_a_failover_that_the_logs_no_longer_hold_is_still_recorded_at_the_old_site(monkeypatch) -> None:
-    sites = MagicMock()
+    sites = Mock(opened={"a": Mock(), "b": Mock()})
     order = Mock()
     monkeypatch.setattr(
         reapply_commands, "give_again", Mock(side_effect=IntegrityFault("RETENTION_OVERTOOK", "too old"))
     )
     monkeypatch.setattr(run, "order", order)
     assert run._settle(Mock(sites=()), sites, Move("a", MOVED, False, True), FORCED, print) == []
-    order.assert_called_once_with(sites.open.return_value, MOVED, "power off")
+    order.assert_called_once_with(sites.opened["a"], MOVED, "power off")
 
 
 def test_unfinished_takeover_blocks_a_new_one() -> None:

@@ -18,7 +18,7 @@ from datetime import UTC, datetime
 from time import monotonic
 from typing import Any
 
-from finality.core.errors import DependencyError, Failed, FinalityError
+from finality.core.errors import Failed, Fenced, FinalityError
 from finality.core.interfaces import ActiveSite, RecordReader
 from finality.core.log.accept_blocks import Block, LogTip, accept_log, decode_log_record
 from finality.core.log.accept_input import Home
@@ -148,27 +148,32 @@ def _settle(context: Context, sites: Sites, move: Move, wanted: TakeoverRequest,
     """Finish the takeover, and return the steps that are still pending.
 
     This applies the commands again after a failover, and records the epoch in the other sites' control topics.
+    Raises `Fenced` if one of them has another takeover in this epoch or a later one.
     """
     debts = []
     new = sites.opened[move.target.site]
     if not move.planned and (given := give_again_if_retained(new, move.target.epoch)):
         tell(f"reapplied {counted(len(given), 'replicated command')} at the new active site")
-    old = sites.open(context, move.old)
-    try:
-        if old is None:
-            raise DependencyError(sites.troubles[move.old])
-        order(old, move.target, None if move.planned else wanted.fenced)
-    except FinalityError as error:
-        debts.append({"what": f"control topic of {move.old}", "why": str(error)})
-        debts.append({"what": f"sources of {move.old}", "why": "the number of unread records there is unknown"})
-    for name in [name for name in context.sites if name not in (move.old, new.name)]:
-        try:
-            if name not in sites.opened:
-                raise DependencyError(sites.troubles[name])
-            order(sites.opened[name], move.target, None if move.planned else wanted.fenced)
-        except FinalityError as error:
-            debts.append({"what": f"control topic of {name}", "why": str(error)})
+    sites.open(context, move.old)
+    for name in dict.fromkeys([move.old, *context.sites]):
+        if name != new.name and (why := _record_epoch(sites, name, move, wanted)):
+            debts.append({"what": f"control topic of {name}", "why": why})
+            if name == move.old:
+                debts.append({"what": f"sources of {name}", "why": "the number of unread records there is unknown"})
     return debts
+
+
+def _record_epoch(sites: Sites, name: str, move: Move, wanted: TakeoverRequest) -> str:
+    """Write the epoch command to another site's control topic. Return why that is not possible now, or ""."""
+    if name not in sites.opened:
+        return sites.troubles[name]
+    try:
+        order(sites.opened[name], move.target, None if move.planned else wanted.fenced)
+    except Fenced:
+        raise  # That site knows of a later takeover, so the target of this one is not active.
+    except FinalityError as error:
+        return str(error)
+    return ""
 
 
 def _document(
