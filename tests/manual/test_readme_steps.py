@@ -136,7 +136,7 @@ def test_the_refold_agrees(shell: Shell) -> None:
 
 
 def test_setup_contracts_and_stack_commands_print_the_expected_json(shell: Shell) -> None:
-    assert document_of(shell, "setup-check", "setup", "check") == {"differences": []}
+    assert document_of(shell, "setup-check", "setup", "check") == {"differences": [], "between_sites": []}
     assert (
         document_of(shell, "setup-apply", "setup", "apply", "--partitions", "4", "--log-time", "events")["written"]
         == {}

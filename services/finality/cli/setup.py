@@ -17,6 +17,7 @@ from finality.core.plurals import counted
 from finality.core.results.output_record import Projected
 from finality.kafka.output_resume import resume_plain
 from finality.kafka.setup import create_topics as admin
+from finality.kafka.setup.retention import retention_differences
 from finality.redis.acl_users import acl_lines, read_model_lines
 from finality.runtime.stderr_messages import note
 from finality.site.check_servers import check_servers, told_limits
@@ -29,6 +30,7 @@ from finality.site.setup import (
     planned_rights,
     planned_topics,
     sites_of,
+    source_names,
 )
 from finality.site.voter_keys import make_key, public_key
 
@@ -190,14 +192,17 @@ def check(
 ) -> None:
     """Compare topics, settings and servers with the plan.
 
-    Exits with 1 if something differs, and 2 if 'setup apply' has not been run yet.
+    It also lists the topics that another site retains for longer, which does not change the exit code.
+
+    Exits with 1 if something differs from the plan, and 2 if 'setup apply' has not been run yet.
 
     Example: finality setup check
     """
     context = context_of(ctx)
     rows: list[tuple[str, ...]] = []
     absent: UsageError | None = None
-    for name, site in sites_of(context).items():
+    sites = sites_of(context)
+    for name, site in sites.items():
         found = []
         try:
             found += admin.check(site)
@@ -209,12 +214,15 @@ def check(
         rows += [(name, *difference) for difference in found]
     for name, grants in lacking_rights(context, _principals(principal)).items() if acls else ():
         rows += [(name, grant.principal, str(grant.right), "missing", "allowed") for grant in grants]
+    between = retention_differences(sites, source_names(context)) if len(sites) > 1 else []
     if json:
-        show_json({"differences": [[str(cell) for cell in row] for row in rows]})
-    elif rows:
-        show_table(("site", "topic", "setting", "found", "wanted"), rows)
+        show_json({"differences": [[str(cell) for cell in row] for row in rows], "between_sites": between})
+    elif rows or between:
+        show_table(("site", "topic", "setting", "found", "wanted"), [*rows, *between])
     elif absent is None:
         note("all topics are as planned")
+    if between:
+        note("warning: the sites' retention differs, so a takeover would change it; set the same value at every site")
     if absent is not None:
         raise absent
     if rows:

@@ -17,6 +17,7 @@ from finality.kafka.client.idle_consumers import quick_metadata
 from finality.kafka.setup.cluster_topics import KafkaSite, create_missing
 from finality.kafka.setup.create_topics import read_genesis, require_plan
 from finality.kafka.setup.replication_factor import copies_of
+from finality.kafka.setup.retention import with_retention_of
 from finality.kafka.setup.topic_plan import generation_steps
 
 __all__ = ["create_generation", "names_there", "newest_names"]
@@ -45,18 +46,24 @@ def names_there(settings: KafkaSettings, names: Names) -> Names:
         return names  # The genesis is missing or unreadable, which a caller that needs it reports.
 
 
-def create_generation(site: KafkaSite, partitions: int, timeout_s: float = _TIMEOUT_S) -> list[str]:
+def create_generation(
+    site: KafkaSite, partitions: int, timeout_s: float = _TIMEOUT_S, *, active: KafkaSite | None = None
+) -> list[str]:
     """Create the topics of the generation in `site.names`, with `input` last, and return the new topics' names.
+
+    Each topic gets the longer retention of its predecessor and of the `active` site's topic.
 
     This is safe to repeat or interrupt. Raises `IntegrityFault` (SETTINGS_DIFFER) if an existing topic does not match
     the plan, and `input` is then not created.
     """
     admin = open_admin(site.settings, "setup")
     copies = site.brokers or copies_of(admin, site.settings, timeout_s)
+    before = site._replace(names=site.names._replace(generation=max(site.names.generation - 1, 1)))
+    models = [before] if active is None else [before, active]
     created: list[str] = []
     for plans, kinds in zip(
         generation_steps(site.names, partitions, copies), (("log", "state"), ("input",)), strict=True
     ):
-        created += create_missing(admin, site, plans, timeout_s)
+        created += create_missing(admin, site, with_retention_of(models, site, plans), timeout_s)
         require_plan(site, kinds, partitions, timeout_s)
     return created

@@ -26,6 +26,7 @@ from finality.kafka.setup.cluster_topics import KafkaSite, create_missing
 from finality.kafka.setup.create_topics import require_usable
 from finality.kafka.setup.generations import create_generation, newest_names
 from finality.kafka.setup.replication_factor import copies_of
+from finality.kafka.setup.retention import with_retention_of
 from finality.kafka.setup.topic_plan import topics
 from finality.kafka.unread_sources import unread_sources
 from finality.redis.remove_keys import remove_keys
@@ -112,7 +113,8 @@ def add_site(context: Context, name: str, sources: Sequence[str], *, creates: bo
     client = open_admin(settings, "setup")
     plans = topics(names, active.genesis.partitions, copies_of(client, settings, _TIMEOUT_S), sources)
     place = KafkaSite(settings, names, creates=creates)
-    created = create_missing(client, place, plans, _TIMEOUT_S)
+    retained = with_retention_of([KafkaSite(active.kafka, active.names)], place, plans, sources)
+    created = create_missing(client, place, retained, _TIMEOUT_S)
     require_usable(client, place, plans, _TIMEOUT_S)
     command = None
     if is_joining:
@@ -145,7 +147,8 @@ def rebuild_site(context: Context, name: str, *, creates: bool = True) -> Change
     names = site.names
     if any(end_offsets(site.kafka, names.topic("input")).values()):  # Otherwise an earlier run has done this.
         names = names._replace(generation=names.generation + 1)
-    created = create_generation(KafkaSite(site.kafka, names, creates=creates), site.genesis.partitions)
+    place = KafkaSite(site.kafka, names, creates=creates)
+    created = create_generation(place, site.genesis.partitions, active=KafkaSite(active.kafka, active.names))
     copy_control(active.kafka, site.kafka, names)
     return Change(active, names.generation, created)
 

@@ -87,7 +87,11 @@ class FailbackSteps:
         """Create the target's topics of a new generation, and return the names of those that were missing."""
         settings = self._sites.open(*target).kafka
         names = Names.of(self._context.namespace, target.generation)
-        return create_generation(KafkaSite(settings, names, creates=self._creates), self._partitions)
+        leads = newest_control(self._context, self._sites)[1].active
+        assert leads is not None
+        active = self._sites.open(*leads)
+        place = KafkaSite(settings, names, creates=self._creates)
+        return create_generation(place, self._partitions, active=KafkaSite(active.kafka, active.names))
 
     def take_over(self, target: Home) -> None:
         """Switch over to the target site, and return when it is active."""
