@@ -9,6 +9,7 @@ import pytest
 
 from finality.components.reloading import process_status_reports
 from finality.core.alerts import COMPONENT_STALLED, Failure
+from finality.core.errors import UsageError
 from finality.core.interfaces import SinkReport
 from finality.core.progress import Work
 from finality.core.sink_buffer import Transfer
@@ -132,6 +133,21 @@ def test_ingest_from_a_site_that_may_be_lost_is_no_problem(monkeypatch):
     with closing(Process(monkeypatch, origin="dr", origin_may_be_lost=True)) as process:
         process.run(60)
         assert process.problem() == ""
+
+
+@pytest.mark.parametrize(("set_up_at_s", "reports_from_s"), [(0, 3), (20, 23), (900, 600)])
+def test_a_slow_start_is_reported_once_the_site_is_set_up(process, monkeypatch, set_up_at_s, reports_from_s):
+    def sleep(seconds):
+        process.now += seconds
+
+    def open_site(context, name):
+        if process.now < set_up_at_s:
+            raise UsageError("the control topic is missing")
+
+    monkeypatch.setattr(process_status_reports, "time", SimpleNamespace(monotonic=lambda: process.now, sleep=sleep))
+    monkeypatch.setattr(process_status_reports, "open_site", open_site)
+    process.reports.await_topics(lambda: process.now >= 600)
+    assert process.now == pytest.approx(reports_from_s, abs=1)
 
 
 def test_a_voter_counts_as_running_while_its_process_reports(process):

@@ -6,6 +6,7 @@ import os
 import socket
 import threading
 import time
+from collections.abc import Callable
 from contextlib import suppress
 
 import msgspec
@@ -25,11 +26,13 @@ from finality.runtime.stages import STAGES
 from finality.settings.fingerprints import fingerprint_of, sections_of
 from finality.settings.scrubbing import scrub, secrets_of
 from finality.site.changes.process_reports import EVERY_S, ProcessReport
+from finality.site.open_site import open_site
 
 __all__ = ["Reports"]
 
 _LOOK_S = 1.0
 _AFTER_ERROR_S = 60.0
+_SLOW_START_S = 3.0
 # After these errors, the reports must resume as soon as Kafka does, or other processes take this one for stopped.
 _OUTAGE_ERRORS = ("_MSG_TIMED_OUT", "_TIMED_OUT", "_TRANSPORT", "REQUEST_TIMED_OUT", "INVALID_TIMESTAMP")
 _LAST_S = 0.5
@@ -53,6 +56,20 @@ class Reports:
         self._hashed: tuple[Revision, str, dict[str, str]] | None = None
         self._stop = threading.Event()
         self._has_warned = False
+
+    def await_topics(self, has_started: Callable[[], bool]) -> None:
+        """Wait until the site has its topics, which a new installation lacks until the process has started.
+
+        A start can take minutes, in which the status must show the process. A slow one therefore checks the site.
+        """
+        check_at_s = time.monotonic() + _SLOW_START_S
+        while not has_started():
+            time.sleep(0.2)
+            if time.monotonic() >= check_at_s:
+                with suppress(FinalityError):
+                    open_site(self._reloader.good.context, self._site)
+                    return
+                check_at_s = time.monotonic() + EVERY_S
 
     def run(self) -> None:
         """Report every few seconds, and at once after a change."""

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import threading
-import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
@@ -93,9 +92,7 @@ def run_process(
     host.metrics = lambda: [*reports.metrics(), *stalls.metrics()]
 
     def report() -> None:
-        # A new installation has no topics until the main component is built.
-        while not main.is_built and not host.is_draining:
-            time.sleep(0.2)
+        reports.await_topics(lambda: main.is_built or host.is_draining)
         reports.run()
 
     shared.retain()
