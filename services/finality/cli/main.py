@@ -78,8 +78,13 @@ PANELS: Mapping[str, Mapping[str, tuple[str, str]]] = {
 }
 COMMANDS: Mapping[str, tuple[str, str]] = {name: place for panel in PANELS.values() for name, place in panel.items()}
 
-# This command works through the API, but the module of its group loads the clients of Kafka and Redis.
-_OWN_MODULES = {("site", "status"): "site_status"}
+# These commands do not load their whole group. The status works through the API, without the clients of Kafka and
+# Redis, and a failover's start-up counts towards the recovery time.
+_OWN_MODULES = {
+    ("site", "status"): "site_status",
+    ("site", "failover"): "site_takeover",
+    ("site", "takeover"): "site_takeover",
+}
 
 
 def command_line(only: str = "", subcommand: str = "") -> typer.Typer:

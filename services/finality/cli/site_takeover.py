@@ -11,7 +11,9 @@ from finality.cli.output import AsJson, show_json
 from finality.runtime.stderr_messages import note
 from finality.site.takeover import TakeoverRequest, take_over
 
-__all__ = ["failover", "switchover", "takeover"]
+__all__ = ["app", "failover", "switchover", "takeover"]
+
+app = typer.Typer()
 
 _To = Annotated[str, typer.Option(help="The site to make active. Default: the other site.")]
 _Wait = Annotated[float, typer.Option(help="Seconds to wait until every partition has a leader.", min=0)]
@@ -38,6 +40,7 @@ def switchover(
     takeover(ctx, planned=True, to=to, behind=behind, wait=wait, dry_run=dry_run, json=json)
 
 
+@app.command()
 def failover(
     ctx: typer.Context,
     to: _To = "",
@@ -62,6 +65,7 @@ def failover(
     takeover(ctx, forced=True, to=to, fenced=fenced, accept_fork=accept_fork, wait=wait, dry_run=dry_run, json=json)
 
 
+@app.command()
 def takeover(
     ctx: typer.Context,
     planned: Annotated[

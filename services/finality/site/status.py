@@ -12,6 +12,7 @@ from typing import Any
 
 import msgspec
 
+from finality.clock import SystemClock
 from finality.core.errors import AccessDenied, FinalityError
 from finality.core.log.accept_blocks import LogTip
 from finality.core.quorum.votes import PartitionView, VoterState, quorum_index
@@ -26,6 +27,7 @@ from finality.site.status_lines import ACCESS_DENIED
 __all__ = ["known_fold", "rows_of", "status_of", "tails_of", "tips_of", "unknown_voter"]
 
 _MOVES_S = 5.0  # Voters write their clocks every second, or a little later on a busy machine.
+_RECENT_NS = 1_200_000_000
 Views = dict[int, PartitionView]
 
 
@@ -41,18 +43,21 @@ def rows_of(
     troubles: list[str],
     partitions: Iterable[int] = (),
     goals: Mapping[int, int] | None = None,
+    *,
+    trusts_recent: bool = False,
 ) -> tuple[Views, set[str]]:
     """Return each partition's votes from Redis, and the voters that are alive, judged by their advancing clocks.
 
     A line is added to `troubles` for each server that fails. `partitions` limits the read, and defaults to all. With
-    `goals`, the voters also get a few seconds to reach that index in each partition.
+    `goals`, the voters also get a few seconds to reach that index in each partition. With `trusts_recent`, a voter
+    whose next write is not overdue counts as alive, which saves waiting for that write.
     """
     ledger = vote_store_of(site, "status", "status", timeout_s=5.0)
     reads = dict.fromkeys(partitions or range(site.genesis.partitions), voters)
     try:
         before = after = ledger.exchange((), reads) or {}
         troubles += ledger.troubles
-        lives: set[str] = set()
+        lives = _recent_writers(before) if trusts_recent else set()
         deadline = time.monotonic() + _MOVES_S
         while before and time.monotonic() < deadline:
             if all(voter in lives and _has_reached(voter, after, goals or {}) for voter in voters):
@@ -68,6 +73,12 @@ def rows_of(
     finally:
         ledger.close()
     return after, lives
+
+
+def _recent_writers(views: Views) -> set[str]:
+    now_ns = SystemClock().wall_ns()
+    rows = [row for view in views.values() for row in view.rows.values()]
+    return {row.replica for row in rows if 0 <= now_ns - row.clock_ns <= _RECENT_NS}
 
 
 def _has_reached(voter: str, views: Views, goals: Mapping[int, int]) -> bool:

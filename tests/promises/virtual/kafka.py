@@ -44,7 +44,7 @@ class VirtualCluster(ModelCluster):
         self.work_count += (KIND, TICK) not in headers and topic not in self._idle_topics
         return super().append(topic, partition, key, value, headers, author)
 
-    def greet(self, *_):
+    def greet(self, *_, **__):
         if self.link.is_cut:
             raise Retry(f"no broker at {self.name} responds")
 

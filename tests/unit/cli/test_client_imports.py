@@ -26,3 +26,10 @@ def test_no_command_that_can_use_the_api_loads_a_server_or_its_client():
     assert {"jobs", "series", "contracts"} <= set(commands) & COMMANDS.keys()
     done = subprocess.run([sys.executable, "-c", PROGRAM, *commands], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
+
+
+def test_a_failover_starts_without_the_sources_the_verifier_and_the_api_client():
+    program = "import sys; from finality.cli.main import command_line as c; c('site', 'failover'); print(*sys.modules)"
+    loaded = subprocess.check_output([sys.executable, "-c", program], text=True).split()
+    assert "finality.site.takeover.run" in loaded
+    assert {"finality.sources", "finality.verify", "finality.client"}.isdisjoint(loaded)

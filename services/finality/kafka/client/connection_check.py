@@ -6,7 +6,12 @@ as an error event, which this module waits for.
 
 from __future__ import annotations
 
+import socket
+from collections.abc import Container
+from contextlib import suppress
 from time import monotonic
+from typing import Any
+from urllib.parse import urlsplit
 
 from confluent_kafka import KafkaError, KafkaException
 
@@ -20,6 +25,8 @@ from finality.kafka.client.shared_token import distrust_token
 __all__ = ["greet", "log_in"]
 
 _ANSWER_S = 0.5
+_GLANCE_S = 0.03
+_DEFAULT_PORT = 9092
 _ANY_TOPIC = "__consumer_offsets"
 _CAUSES = {  # error -> (what to check, whether it can be transient)
     KafkaError._AUTHENTICATION: ("check user, password and sasl.mechanism", False),
@@ -30,24 +37,26 @@ _CAUSES = {  # error -> (what to check, whether it can be transient)
 _MAY_PASS = "Disconnected"  # A broker that is shutting down also disconnects during a handshake.
 
 
-def greet(settings: KafkaSettings, timeout_s: float = 8.0) -> None:
+def greet(settings: KafkaSettings, timeout_s: float = 8.0, *, is_urgent: bool = False) -> None:
     """Return once a broker has accepted the connection.
 
     Raises `UsageError` if the credentials or the certificate are rejected, and `DependencyError` if no broker is
     reachable. In a service, the rejection of credentials that have worked before is `LoginRefused`.
+
+    With `is_urgent`, a cluster that refuses or closes every connection gets no time to recover.
     """
     if quick_metadata(settings, _ANY_TOPIC, _ANSWER_S) is None:
-        log_in(settings, timeout_s)
+        log_in(settings, timeout_s, is_urgent=is_urgent)
     else:
         LOGINS.note_connection(login_key(settings.options))
 
 
-def log_in(settings: KafkaSettings, timeout_s: float = 8.0) -> None:
+def log_in(settings: KafkaSettings, timeout_s: float = 8.0, *, is_urgent: bool = False) -> None:
     """As `greet`, but always on a new connection, because an open one can outlast its credentials."""
     client, events = open_producer(settings, "greeting", {"topic.metadata.refresh.interval.ms": -1})
     began = monotonic()
     deadline = began + timeout_s + settings.round_trip.allowance_s()
-    answer_s = _ANSWER_S
+    answer_s = _GLANCE_S if is_urgent else _ANSWER_S
     while True:
         try:
             client.list_topics(_ANY_TOPIC, timeout=answer_s)
@@ -61,6 +70,13 @@ def log_in(settings: KafkaSettings, timeout_s: float = 8.0) -> None:
             continue
         client.poll(0)
         errors = {error.code(): error for error in events.errors.values()}
+        if is_urgent and KafkaError._ALL_BROKERS_DOWN in errors and _is_closed(settings, errors):
+            raise DependencyError(
+                f"Kafka at {settings.servers} refuses connections; check the address, and that the brokers are running"
+            )
+        if answer_s == _GLANCE_S:
+            answer_s = _ANSWER_S
+            continue
         is_over = monotonic() > deadline
         if KafkaError._AUTHENTICATION in errors or KafkaError._ALL_BROKERS_DOWN in errors or is_over:
             found = next((errors[code] for code in _CAUSES if code in errors), None)
@@ -75,6 +91,29 @@ def log_in(settings: KafkaSettings, timeout_s: float = 8.0) -> None:
                 f"Kafka at {settings.servers} has given no answer for {monotonic() - began:.0f} s; check the network, "
                 "the address, and whether the brokers are frozen or overloaded"
             )
+
+
+def _is_closed(settings: KafkaSettings, errors: Container[int]) -> bool:
+    """Whether every address of every bootstrap server refuses a connection, or closes it before any request.
+
+    The client reports that all brokers are down as soon as one address of each has failed, so that is not enough.
+    """
+    if KafkaError._RESOLVE in errors:  # Another lookup of that name could outlast the time limit.
+        return False
+    try:
+        urls = [urlsplit("//" + server.strip().rpartition("://")[2]) for server in settings.servers.split(",")]
+        found = [socket.getaddrinfo(url.hostname, url.port or _DEFAULT_PORT, type=socket.SOCK_STREAM) for url in urls]
+        return all(_closes(family, address) for rows in found for family, *_, address in rows)
+    except (OSError, ValueError):  # This includes the timeout of a server that is waiting for a request.
+        return False
+
+
+def _closes(family: int, address: tuple[Any, ...]) -> bool:
+    with socket.socket(family) as connection, suppress(ConnectionError):
+        connection.settimeout(_GLANCE_S)
+        connection.connect(address)
+        return not connection.recv(1)
+    return True
 
 
 def _named(error: KafkaError, settings: KafkaSettings) -> FinalityError:

@@ -10,6 +10,8 @@ from finality.core.errors import DependencyError, FinalityError
 from finality.core.interfaces import ActiveSite
 from finality.core.log.control_topic import ControlLog
 from finality.kafka.client.concurrent_calls import map_concurrently
+from finality.kafka.client.connection import KafkaSettings
+from finality.kafka.client.connection_check import greet
 from finality.kafka.client.errors import TopicAbsent
 from finality.kafka.client.read_to_end import read_to_end
 from finality.settings import Context
@@ -28,8 +30,8 @@ _LOST = (DependencyError, TopicAbsent)
 class Sites:
     """Opens all configured sites, and keeps the errors of the unreachable ones in `troubles`.
 
-    `timeout_s` is the timeout for each site. If a site is lost, a failover is delayed by that long, with no active
-    site.
+    `timeout_s` is the timeout for each site. A silent site delays a failover by that long, with no site active. One
+    that refuses connections does not.
     """
 
     def __init__(self, context: Context, timeout_s: float = 8.0) -> None:
@@ -43,6 +45,7 @@ class Sites:
         """Return a site, and try to open it again if that failed before. Returns None while it is unreachable."""
         if name not in self.opened:
             try:
+                greet(KafkaSettings.of(context.site(name).kafka), self._timeout_s, is_urgent=True)
                 self.opened[name] = open_site(context, name, timeout_s=self._timeout_s)
                 self.troubles.pop(name, None)
             except _LOST as error:
@@ -101,7 +104,9 @@ def _seen(site: OpenSite) -> ObservedSite:
     if rule is None:
         return seen
     troubles: list[str] = []
-    views, lives = rows_of(site, rule.voters, troubles)
+    # A voter of the active site may have been stopped a moment ago, so it must prove that it still runs.
+    is_standby = leads is not None and leads.site != site.name
+    views, lives = rows_of(site, rule.voters, troubles, trusts_recent=is_standby)
     if not views:
         return seen._replace(
             trouble=troubles[0] if troubles else f"the vote store (Redis) of {site.name} does not respond"

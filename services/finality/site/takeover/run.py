@@ -32,7 +32,6 @@ from finality.site.status import tails_of
 from finality.site.takeover.epoch_command import carry_over, order, ordered_at
 from finality.site.takeover.preconditions import Move, TakeoverRequest, judge
 from finality.site.takeover.query_sites import Sites, ask
-from finality.site.takeover.reapply_commands import give_again_if_retained
 
 __all__ = ["PHASES", "FollowedLog", "Reached", "Tell", "take_over"]
 
@@ -150,6 +149,9 @@ def _settle(context: Context, sites: Sites, move: Move, wanted: TakeoverRequest,
     This applies the commands again after a failover, and records the epoch in the other sites' control topics.
     Raises `Fenced` if one of them has another takeover in this epoch or a later one.
     """
+    # This loads the fork report and the verifier, which must not delay the epoch command.
+    from finality.site.takeover.reapply_commands import give_again_if_retained
+
     debts = []
     new = sites.opened[move.target.site]
     if not move.planned and (given := give_again_if_retained(new, move.target.epoch)):
