@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import subprocess
 
+import pytest
+
 from support.api.intake_case import IntakeCase
 from support.servers.environments import clean_variables, programs_of
 
+pytestmark = pytest.mark.release
 EMIT = """
 import sys, uuid
 from openlineage.client import OpenLineageClient

@@ -18,6 +18,7 @@ from support.histories.timed_runs import contract, event, timed_history
 ROUNDS = range(int(os.environ.get("FINALITY_EFFORT", "0")) or 1)
 
 
+@pytest.mark.slow(also_in_python=True)
 @pytest.mark.parametrize("first", [40 * number for number in ROUNDS])
 def test_all_implementations_agree(first):
     reached = set()

@@ -53,7 +53,7 @@ def test_invalid_contract_file_is_reported_with_its_name(content: bytes, tmp_pat
     assert done.err == ""
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_dry_run_of_all_borg_jobs_gives_the_known_outcomes(tmp_path: Path) -> None:
     words = ("contracts", "dry-run", BORG, SHIPPED / "borg-jobs.csv.gz", "--source", "google-borg")
     done = finality(*words, "--json", folder=tmp_path)

@@ -86,13 +86,14 @@ def test_rare_borg_jobs_match_their_truth_table(tmp_path: Path) -> None:
     assert {job["id"]: job["phase"] for job in document["jobs"]} == borg_truth(path, 2, code=3)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_borg_tasks_match_their_truth_table(tmp_path: Path) -> None:
     path = DATA / "google-borg-2011" / "task-events.csv.gz"
     document = checked(path, tmp_path)
     assert {job["id"]: job["phase"] for job in document["jobs"]} == borg_truth(path, 2, 3, code=5)
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("path", "id_columns", "code"),
     [

@@ -13,6 +13,7 @@ from support.waiting import until
 from support.web.raw_servers import RawServer, response
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="the agent needs Linux")
 def test_the_agent_is_not_ready_before_the_first_answer_or_while_the_api_fails(tmp_path, monkeypatch):
     monkeypatch.setattr("finality.features.agent.service._REPORT_S", 0.0)

@@ -72,7 +72,7 @@ def check(report, runs, causes=2):
     assert f"{report['unexplained']:,} misses match no cause" in PAGE
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_the_borg_sample_causes_match_the_docs_and_the_raw_rows(tmp_path):
     files = (packaged("borg-jobs.csv.gz"), "--contracts", packaged("contracts/borg.yaml"))
     check(finality("causes", *files, "--json", folder=tmp_path, seconds=300).document, list(borg_runs()), causes=3)

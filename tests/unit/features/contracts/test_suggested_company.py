@@ -81,7 +81,7 @@ def fills_slots(expect, due, allowed):
     return all(abs(slot / 1e9 - at) <= allowed for slot, at in zip(found, due, strict=True))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_suggestions_from_two_weeks_find_the_schedules_and_leave_healthy_runs_alone(tmp_path):
     company = draw_company(1, BEGIN, HOUR, 2 * FORTNIGHT // HOUR)
     past = [run for run in company.runs if BEGIN <= run.due < BEGIN + FORTNIGHT and run.trigger != "import"]

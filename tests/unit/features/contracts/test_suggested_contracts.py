@@ -40,7 +40,7 @@ def is_recovered(series, expect):
     return all(abs(slot / 1e9 - at) <= max(60, series.jitter) for at, slot in zip(due, found, strict=False))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_planted_schedules_are_recovered_and_fresh_runs_are_rarely_flagged():
     series = generate_series(200)
     past = [event for one in series for event in one.events(1, START, LEARNED, faults=0.03)]

@@ -122,6 +122,7 @@ def folder(tmp_path):
     return tmp_path
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shell", ["/bin/sh", "/bin/bash"])
 def test_a_wrapped_line_does_the_same_and_reports_a_failure_or_warns(folder, shell):
     dice = random.Random(shell)

@@ -117,7 +117,7 @@ def test_a_site_that_drops_messages_keeps_no_output(tmp_path):
         assert writer.writer_for(RunOutputOptions(str(tmp_path)), rules, lambda _: None) is None
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_bucket_works_like_a_folder(tmp_path):
     with running_minio(tmp_path) as bucket:
         login = {name: getattr(bucket, name) for name in ("endpoint", "region", "access_key_id", "secret_access_key")}

@@ -90,7 +90,7 @@ def test_a_key_reaches_no_log_and_no_response(case, http, caplog, capfd, monkeyp
     assert key not in str([logged, served, capfd.readouterr(), [(one.text, one.headers) for one in answers]])
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_wget_sends_its_password_after_the_challenge(case):
     if not shutil.which("wget"):
         install_packages(["wget"])
@@ -103,7 +103,7 @@ def test_wget_sends_its_password_after_the_challenge(case):
     assert case.events[-1].message == "the disk is full"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_the_python_package_works_with_a_ping_key(case):
     key = case.access.add("producer", ("acme",)).text
     run(programs_of("healthchecks") / "python", "-c", PYTHON_CLIENT, f"{case.serve()}/hc/", key)

@@ -33,7 +33,7 @@ def run(program, *words, python=sys.executable, **variables):
     )
 
 
-@pytest.mark.parametrize("version", ["own", pytest.param("3.9", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("version", ["own", pytest.param("3.9", marks=pytest.mark.release)])
 def test_it_reports_spools_and_flushes(program, version, tmp_path):
     python = sys.executable if version == "own" else conda_programs("python", version) / "python"
     script = "echo rows=7 > $FINALITY_METRICS; echo disk full >&2; exit 3"

@@ -142,7 +142,7 @@ def test_the_subject_selects_the_context_of_a_schema_and_of_its_references(regis
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_union_of_references_from_confluents_serializer(registry, confluent):
     case = confluent["union"]
     registry.answers["/schemas/ids/1"] = {name: case[name] for name in ("schema", "references")}
@@ -150,7 +150,7 @@ def test_a_union_of_references_from_confluents_serializer(registry, confluent):
     assert registry.decoder.decode("avro", ONE + bytes.fromhex(case["hex"])[5:]) == {"status": "ok"}
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_a_message_after_a_map_with_a_common_type_from_confluents_serializer(registry, confluent):
     case = confluent["nested"]
     wanted = {"id": "a", "day": {"year": 2026, "month": 0, "day": 0}}
