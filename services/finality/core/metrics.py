@@ -273,7 +273,10 @@ METRIC_DEFINITIONS: Mapping[str, MetricDefinition] = {
         ("topic", "partition"),
     ),
     "finality_copy_age_seconds": MetricDefinition(
-        "gauge", "Replication lag in seconds: the span of data that a failover now would leave behind", _PARTITION
+        "gauge",
+        "Replication lag in seconds: the span of data that a failover now would leave behind. It is unknown, and "
+        "therefore +Inf, until the copier has caught up once since its start",
+        _PARTITION,
     ),
     # collector
     "finality_collector_lag_seconds": MetricDefinition("gauge", "Age of a collector's position", ("collector",)),

@@ -88,3 +88,9 @@ def test_the_replication_lag_is_unknown_once_the_source_has_stopped_responding(s
     ports = CopierInterfaces(*[idle_client()] * 6, lambda: None, clock_at(silent_s), NoStepHook())
     copier = Copier(PRIMARY, {0: Tails(InputTail(DR), LogTail(DR, Mock()))}, ports)
     assert [row.value for row in copier.metrics() if row.name == "finality_copy_lag_records"] == lags
+
+
+def test_a_restarted_copier_does_not_count_the_lag_from_its_own_start():
+    ports = CopierInterfaces(*[idle_client()] * 6, lambda: None, clock_at(5), NoStepHook())
+    copier = Copier(PRIMARY, {0: Tails(InputTail(DR), LogTail(DR, Mock()))}, ports)
+    assert [row.value for row in copier.metrics() if row.name == "finality_copy_age_seconds"] == [float("inf")]

@@ -83,12 +83,12 @@ class Tails(NamedTuple):
 class _Flow:
     """Replicates one partition of one topic. `has_news` is true if records have arrived since the last `serve`."""
 
-    def __init__(self, copy: Copy, source: RecordReader, stream: Stream, partition: int, batch: int, now: int) -> None:
+    def __init__(self, copy: Copy, source: RecordReader, stream: Stream, partition: int, batch: int) -> None:
         self.copy = copy
         self.link = Transfer(copy.name, stream.sink(partition, copy.target.place, self._land), batch)
         self._source = source
         self._partition = partition
-        self.fresh = Freshness(now)
+        self.fresh = Freshness(-inf)  # A copier that has just started cannot know how far behind the target is.
         self.has_news = True
         # the target's position when it was seen ahead of the source, and that time
         self._lead: tuple[int, int] | None = None
@@ -215,13 +215,12 @@ class Copier:
     def _lane(self, partition: int, source: Home, tails: Tails) -> _Lane:
         where = f"partition {partition} at {tails.input.home.site}"
         batch = self._options.batch
-        now = self._ports.clock.monotonic_ns()
         copied_input = Copy(f"input {where}", InputTail(source, tails.input.tip, tails.input.chained), tails.input)
         copied_log = Copy(f"log {where}", LogTail(source, tails.log.tip, tails.log.place), tails.log)
         return _Lane(
             tails,
-            _Flow(copied_input, self._ports.source_input, self._input, partition, batch, now),
-            _Flow(copied_log, self._ports.source_log, self._log, partition, batch, now),
+            _Flow(copied_input, self._ports.source_input, self._input, partition, batch),
+            _Flow(copied_log, self._ports.source_log, self._log, partition, batch),
         )
 
     def step(self) -> int:
@@ -342,13 +341,13 @@ class Copier:
 class Freshness:
     """Tracks `at`, the latest time (monotonic ns) up to which the target has everything that the source had.
 
-    It is the copier's start time until the first measurement. Under steady load some records are always in flight, so
-    the tracker samples one end offset and waits until the target has reached it.
+    It is `now` until the first measurement. Under steady load some records are always in flight, so the
+    tracker samples one end offset and waits until the target has reached it.
     """
 
     __slots__ = ("_end", "_place", "at")
 
-    def __init__(self, now: int) -> None:
+    def __init__(self, now: float) -> None:
         self.at = now
         self._end: End | None = None  # the sampled end offset of the source
         self._place = -1  # the position of the last record before that end, once it is read
