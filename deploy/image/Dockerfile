@@ -28,6 +28,7 @@ RUN python3 -c "import os; path = '/var/lib/finality'; os.makedirs(path); os.cho
 USER 10001:10001
 WORKDIR /etc/finality
 EXPOSE 9464
-HEALTHCHECK --interval=5s --timeout=5s --start-period=60s --retries=6 \
-    CMD ["python3", "-S", "-c", "import urllib.request as u; u.urlopen('http://127.0.0.1:9464/readyz', timeout=4)"]
+# The check uses only bash's built-in commands. Starting Python for it takes longer than the timeout on a busy machine.
+HEALTHCHECK --interval=5s --timeout=10s --start-period=180s --retries=6 \
+    CMD ["bash", "-c", "exec </dev/tcp/127.0.0.1/9464 && printf 'GET /readyz HTTP/1.0\\r\\n\\r\\n' >&0 && mapfile -t lines && echo \"${lines[-1]}\" && [[ $lines == *' 200 '* ]]"]
 ENTRYPOINT ["python3", "-m", "finality"]
