@@ -147,9 +147,22 @@ def test_a_dry_run_changes_nothing() -> None:
 
 def test_services_on_old_topics_block_creation_of_new_topics() -> None:
     world = World(forced=True, running=("r1", "r3"))
+    world.wait = lambda: False  # type: ignore[method-assign]
     with pytest.raises(Failed, match="the old topics of primary are still used by r1, r3"):
         fail_back(world, world.hear)
     assert NAMES.newest(world.there, 4).generation == 1
+
+
+def test_a_failback_waits_for_voters_that_are_about_to_leave_the_old_topics() -> None:
+    world = World(forced=True, running=("r2",))
+
+    def wait() -> bool:
+        assert NAMES.newest(world.there, 4).generation == (1 if world.running else 2)
+        world.running = ()
+        return True
+
+    world.wait = wait  # type: ignore[method-assign]
+    assert fail_back(world, world.hear)[0].leads == Home("primary", 2)
 
 
 def test_timeout_reports_missing_prerequisites() -> None:

@@ -7,7 +7,7 @@ when anyone starts it again.
 | --- | --- |
 | It is active. | None. |
 | A takeover to it was interrupted. | That takeover is finished. |
-| Its history forked, and voters run on its old topics. | An operator stops them. |
+| Its history forked, and voters run on its old topics. | They stop, or an operator stops them. |
 | Its history forked, and it has no newer topics. | The topics of the next generation are created. |
 | Its replica is missing or behind, or it has no quorum. | An operator starts the copier and the standbys. |
 | It ingested records that were not recovered. | An operator starts an ingest that reads them. |
@@ -143,7 +143,7 @@ def told(view: View) -> str:
     new = view.target.site
     step = step_of(view)
     if step is Step.STOP:
-        return f"the old topics of {new} are still used by {', '.join(view.running)}; stop all services there first"
+        return f"the old topics of {new} are still used by {', '.join(view.running)}; stop any that you started by hand"
     if step is Step.CREATE:
         generation = view.target.generation
         return f"{new} was replaced by a failover, so it continues with new topics of generation {generation}"
@@ -171,7 +171,7 @@ def fail_back(
     """Run the steps until the target is active, or with `prepare` until it is ready for a switchover.
 
     Returns the last state and the created topics. `tell` receives a line for each step and for each service to start.
-    `dry_run` only reports the next step. Raises `Failed` if an operator must act first, or on a timeout.
+    `dry_run` only reports the next step. Raises `Failed` on a timeout, or if a dry run finds voters on old topics.
     """
     created: list[str] = []
     known: tuple[Step, list[str]] | None = None
@@ -180,7 +180,7 @@ def fail_back(
         view = way.look()
         step = step_of(view)
         line = told(view)
-        if step is Step.STOP:
+        if step is Step.STOP and dry_run:
             raise Failed(line)
         if known != (step, missing(view)):
             known = step, missing(view)
