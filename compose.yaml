@@ -1,6 +1,8 @@
 # This file runs two sites on one machine. Start them with: docker compose up --wait
 # To run finality commands on the host: export FINALITY_CONFIG=deploy/compose/host.toml
-# Only the network `link` connects the sites. To cut it: docker network disconnect finality_link finality-copier-1
+# Every service follows the role of its site, so a takeover needs only the commands in docs/recover/TAKEOVER.md.
+# On the network `link`, each site reaches the other's Kafka. To interrupt replication:
+# docker network disconnect finality_link finality-copier-1
 # The services reload deploy/compose/finality.toml when you edit it in place; see docs/operate/RELOAD.md.
 # To use a copy of that file instead, set COMPOSE_SETTINGS to its absolute path.
 name: finality
@@ -13,13 +15,14 @@ x-service: &service
   security_opt: ["no-new-privileges:true"]
   stop_grace_period: 30s
   mem_limit: 1g
+  environment: &environment {FINALITY_FOLLOW_ROLE: "true"}
   volumes:
     - &settings ${COMPOSE_SETTINGS:-./deploy/compose/finality.toml}:/etc/finality/finality.toml:ro
   depends_on: {setup: {condition: service_completed_successfully}}
 
 x-indexed: &indexed # These services use the job index, which is in PostgreSQL if the configuration has index.url.
   <<: *service
-  environment: {PGPASSWORD: "${POSTGRES_PASSWORD:-finality}"}
+  environment: &indexed-environment {<<: *environment, PGPASSWORD: "${POSTGRES_PASSWORD:-finality}"}
   tmpfs: [/var/tmp]
 
 x-kafka: &kafka
@@ -98,14 +101,15 @@ services:
       valkey-dr: {condition: service_healthy}
     networks: [primary, dr]
 
+  # The services of the site `primary`, which is active at first.
   ingest:
     <<: *service
     command: [run, ingest]
-    networks: [primary]
+    networks: [primary, link]
   r1: &voter
     <<: *service
     command: [run, reconciler, --replica, r1]
-    networks: [primary, link] # A voter reads the standby's position, to warn before retention overtakes it.
+    networks: [primary, link]
   r2:
     <<: *voter
     command: [run, reconciler, --replica, r2]
@@ -115,18 +119,22 @@ services:
   projector:
     <<: *service
     command: [run, projector]
-    networks: [primary]
-  api: # Create an API token first, and then run: docker compose --profile api up --wait
+    networks: [primary, link]
+  copier-primary:
+    <<: *service
+    command: [run, copier, --site, primary, --from, dr]
+    networks: [primary, link]
+  validator: # This sends job alerts. Its gRPC job stream rejects all callers until an API token exists.
+    <<: *indexed
+    command: [run, validator, --listen, "0.0.0.0:8090"]
+    environment: {<<: *indexed-environment, FINALITY_START_LOCKED: "true"}
+    ports: ["127.0.0.1:8090:8090"]
+    networks: [primary, dr]
+  api: &api # Create an API token first, and then run: docker compose --profile api up --wait
     <<: *indexed
     profiles: [api]
     command: [run, api, --listen, "0.0.0.0:8080"]
     ports: ["127.0.0.1:8080:8080"]
-    networks: [primary, dr]
-  validator: # This starts with the API, and sends job alerts to the configured receivers.
-    <<: *indexed
-    profiles: [api]
-    command: [run, validator, --listen, "0.0.0.0:8090"]
-    ports: ["127.0.0.1:8090:8090"]
     networks: [primary, dr]
   scaler: # This reports fleet sizes to KEDA or another autoscaler.
     <<: *indexed
@@ -143,7 +151,7 @@ services:
     working_dir: /var/tmp # serve writes its job index below this folder.
     ports: ["127.0.0.1:8082:8080"]
     networks: [primary, dr]
-  executor: # This runs the actions in deploy/compose/actions when a contract requests them.
+  executor: &executor # This runs the actions in deploy/compose/actions when a contract requests them.
     <<: *service
     profiles: [actions]
     command: [run, executor]
@@ -161,7 +169,7 @@ services:
     command: [run, collector]
     environment: [GITHUB_TOKEN, GITLAB_TOKEN, JENKINS_TOKEN, TEMPORAL_TOKEN]
     networks: [primary, dr]
-  # These two keep the job index in PostgreSQL. Enable the table [index] in the configuration, and then run:
+  # These services keep the job index in PostgreSQL. Enable the table [index] in the configuration, and then run:
   # docker compose --profile postgres up --wait
   postgres:
     image: ${POSTGRES_IMAGE:-postgres:17}
@@ -178,7 +186,7 @@ services:
       retries: 60
     volumes: ["postgres:/var/lib/postgresql/data"]
     networks: [primary]
-  indexer:
+  indexer: &indexer
     <<: *indexed
     profiles: [postgres]
     command: [run, indexer]
@@ -187,6 +195,11 @@ services:
       postgres: {condition: service_healthy}
     networks: [primary, dr]
 
+  # The services of the site `dr`, which is the standby at first.
+  ingest-dr:
+    <<: *service
+    command: [run, ingest, --site, dr]
+    networks: [dr, link]
   copier:
     <<: *service
     command: [run, copier, --site, dr, --from, primary]
@@ -194,7 +207,25 @@ services:
   standby:
     <<: *service
     command: [run, standby, --site, dr]
-    networks: [dr]
+    networks: [dr, link]
+  projector-dr:
+    <<: *service
+    command: [run, projector, --site, dr]
+    networks: [dr, link]
+  validator-dr:
+    <<: *indexed
+    command: [run, validator, --site, dr]
+    networks: [primary, dr]
+  api-dr:
+    <<: *api
+    command: [run, api, --site, dr, --listen, "0.0.0.0:8080"]
+    ports: ["127.0.0.1:8081:8080"]
+  executor-dr:
+    <<: *executor
+    command: [run, executor, --site, dr]
+  indexer-dr:
+    <<: *indexer
+    command: [run, indexer, --site, dr]
 
 networks:
   primary:

@@ -1,4 +1,4 @@
-"""The README's drill and its Kafka consumer work as written against the containers of `compose.yaml`."""
+"""The README's failover, failback and drill work as written against the containers of `compose.yaml`."""
 
 from __future__ import annotations
 
@@ -11,28 +11,42 @@ import pytest
 from containers.compose.conftest import engine
 from support.engine.installing import install_packages
 from support.engine.project import Project, running
-from support.readme import block_with, checkout
+from support.readme import README, block_with, checkout
 from support.shell import Shell
 from support.waiting import until
+from support.workloads.network import inside_network
 
 __all__ = ["engine"]
 
 pytestmark = pytest.mark.release
-VIOLATION = '"job":"acme/canonical/nightly/training/ranking-0309","kind":"outcome",.*"outcome":"VIOLATED"'
+JOBS = ("acme/canonical/nightly/training/ranking-0309", "default/canonical/shop/export/1")
 
 
-def test_the_drill_meets_its_goals_and_kcat_reads_the_outcomes(engine, tmp_path):
-    """The fixtures stand in for the first line, because they build the images without a registry."""
+def test_the_failover_publishes_outcomes_and_the_drill_meets_its_goals(engine, tmp_path):
+    """The fixture stands in for `deploy/image/build`, because it builds the images without a registry."""
     if not shutil.which("kcat"):
         install_packages(["kcat"])
-    start, export, drill = block_with("drills run").lines
-    *send, consume = block_with("kcat").lines
+    start, *fail_over, consume = block_with("kcat").lines
+    fail_back = block_with("drills run").lines
     assert start == "deploy/image/build && docker compose up --wait"
-    inside = shlex.join(engine.inside)  # The containers publish their ports in the engine's network namespace.
+    assert "Compose 2 or newer, kcat" in README
 
-    with running(Project(engine)), closing(Shell(checkout(tmp_path))) as shell:
-        shell.run(export)
-        for line in (drill, *send):
-            assert shell.run(f"{inside} {line}") == 0, shell.output()
+    project = Project(engine, is_patient=False)
+    with inside_network(engine.network), running(project), closing(Shell(checkout(tmp_path))) as shell:
+
+        def type_all(lines):
+            for line in lines:
+                if line.startswith("docker "):
+                    engine.sh(line)
+                else:
+                    assert shell.run(line) == 0, shell.output()
+
+        def await_violation(job):
+            record = shlex.quote(f'"job":"{job}","kind":"outcome",.*"outcome":"VIOLATED"')
+            until(lambda: shell.run(f"{consume} -e | grep {record}") == 0, shell.output)
+
+        type_all(fail_over)
+        await_violation(JOBS[1])
+        type_all(fail_back)
+        await_violation(JOBS[0])  # Its events may have been stranded until the first site returned.
         assert list(tmp_path.glob(".finality/drills/*/report.html"))
-        until(lambda: shell.run(f"{inside} {consume} -e | grep '{VIOLATION}'") == 0, shell.output)

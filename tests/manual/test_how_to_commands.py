@@ -32,6 +32,7 @@ ELSEWHERE = {  # a pattern of the command: the test that runs it, and a text in 
     r"python3 -m venv|pip install '|export PATH": ("serve/test_serve_local.py", "[api,stack]"),
     r"^pip install": ("manual/test_client_install.py", "reference/CLIENT.md"),
     r"small\.yaml|image/build": ("containers/compose/test_small_setup.py", "operate/DEPLOYMENT.md"),
+    r"compose (run|restart) ": ("containers/compose/test_secured.py", "operate/DEPLOYMENT.md"),
     r"secured": ("containers/compose/test_secured.py", "secured/make"),
     r"compose up|compose/host\.toml": ("support/engine/project.py", "up --wait"),
     r"--acls": ("clusters/test_rights.py", '"--acls"'),

@@ -210,12 +210,11 @@ class Operator:
         """Read an output topic, and fail if it has two outcomes of one run."""
         name = f"{self._namespace}.{topic}"
         cluster = self._clusters[site]
+        login = cluster | {"group.id": f"{self._namespace}.consumer"}
         admin = open_admin(KafkaSettings.of(cluster), "test")
         partitions = admin.list_topics(name, timeout=60).topics[name].partitions
         rows = [
-            row
-            for one in partitions
-            for row in read_output_topic(str(cluster["bootstrap.servers"]), name, one, cluster)
+            row for one in partitions for row in read_output_topic(str(cluster["bootstrap.servers"]), name, one, login)
         ]
         outcomes = [json.loads(row.value) for row in rows if row.type == "dev.finality.outcome.v1"]
         assert [job for job, count in Counter(row["job"] for row in outcomes).items() if count > 1] == []

@@ -121,7 +121,7 @@ services:
   indexer:
     <<: *indexed
     secrets: [authority.pem, postgres-authority.pem, postgres.conf, {source: indexer.toml, target: finality.toml}]
-  executor:
+  executor: &executor
     <<: *service
     secrets: [authority.pem, {source: executor.toml, target: finality.toml}]
     volumes: ["./deploy/compose/actions:/run/secrets/actions:ro"] # It looks for them beside its configuration.
@@ -131,6 +131,27 @@ services:
   collector:
     <<: *service
     secrets: [authority.pem, {source: collector.toml, target: finality.toml}]
+  copier-primary:
+    <<: *service
+    secrets: [authority.pem, {source: copier-primary.toml, target: finality.toml}]
+  ingest-dr:
+    <<: *service
+    secrets: [authority.pem, {source: ingest-dr.toml, target: finality.toml}]
+  projector-dr:
+    <<: *service
+    secrets: [authority.pem, {source: projector-dr.toml, target: finality.toml}]
+  validator-dr:
+    <<: *indexed
+    secrets: [authority.pem, postgres-authority.pem, postgres.conf, {source: validator-dr.toml, target: finality.toml}]
+  api-dr:
+    <<: *indexed
+    secrets: [authority.pem, postgres-authority.pem, postgres.conf, {source: api-dr.toml, target: finality.toml}]
+  indexer-dr:
+    <<: *indexed
+    secrets: [authority.pem, postgres-authority.pem, postgres.conf, {source: indexer-dr.toml, target: finality.toml}]
+  executor-dr:
+    <<: *executor
+    secrets: [authority.pem, {source: executor-dr.toml, target: finality.toml}]
   copier:
     <<: *service
     secrets: [authority.pem, {source: copier.toml, target: finality.toml}]
@@ -172,6 +193,13 @@ secrets:
   collector.toml: {file: .finality/secured/collector.toml}
   copier.toml: {file: .finality/secured/copier.toml}
   standby.toml: {file: .finality/secured/standby.toml}
+  copier-primary.toml: {file: .finality/secured/copier-primary.toml}
+  ingest-dr.toml: {file: .finality/secured/ingest-dr.toml}
+  projector-dr.toml: {file: .finality/secured/projector-dr.toml}
+  validator-dr.toml: {file: .finality/secured/validator-dr.toml}
+  api-dr.toml: {file: .finality/secured/api-dr.toml}
+  executor-dr.toml: {file: .finality/secured/executor-dr.toml}
+  indexer-dr.toml: {file: .finality/secured/indexer-dr.toml}
 
 volumes:
   users-primary:

@@ -13,9 +13,13 @@ from pathlib import Path
 
 import pytest
 
+from manual.pages import blocks
 from support.engine.engine import Engine
 from support.engine.project import SERVICES, Project, running
+from support.engine.two_sites import ComposeSites
+from support.runbooks import operating
 from support.tree import ROOT
+from support.workloads.network import inside_network
 
 pytestmark = pytest.mark.release
 PROFILE = "deploy/compose/secured/compose.yaml"
@@ -63,6 +67,8 @@ def test_a_secret_is_in_one_container_only(sites: Project) -> None:
     rows = json.loads(sites.engine.sh("docker inspect $(docker ps -aq)"))
     seen = Counter(mount["Source"] for row in rows for mount in row["Mounts"] if str(SECRETS) in mount["Source"])
     assert seen.pop(str(SECRETS / "authority.pem")) == len(rows)
+    for name in ("postgres-authority.pem", "postgres.conf"):  # The users of the job index share one login.
+        assert seen.pop(str(SECRETS / name)) == len(["validator", "validator-dr"])
     assert len(seen) > len(SERVICES)
     assert set(seen.values()) == {1}
 
@@ -83,3 +89,19 @@ def test_no_user_has_the_permissions_of_another(sites: Project, tmp_path: Path) 
     found = json.loads(done.stdout)
     assert found["tried"] > 1_000
     assert found["granted"] == []
+
+
+def test_every_runbook_works_with_the_permissions_of_each_service(sites: Project, tmp_path: Path) -> None:
+    """This comes last, because it replaces the topics of the first site."""
+    (block,) = [block for block in blocks("operate/DEPLOYMENT.md") if "failback --prepare" in block.text]
+    export, create, *grant = block.lines
+
+    def grant_permissions() -> None:
+        assert sites.engine.run(f"{export}; {create}").returncode == 1
+        for line in grant:
+            sites.engine.sh(f"{export}; {line}")
+
+    with inside_network(sites.engine.network), operating(ComposeSites(sites), tmp_path) as operator:
+        operator.switch_over_and_back()
+        operator.fail_over_and_back(grant_permissions)
+        operator.verify("outcomes.g2")

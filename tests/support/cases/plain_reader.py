@@ -29,7 +29,6 @@ def read_output_topic(
     """Every committed record of a partition, up to its last stable offset. `login` holds further client settings."""
     consumer = Consumer(
         {
-            **(login or {}),
             "bootstrap.servers": servers,
             "group.id": "foreign",
             "isolation.level": "read_committed",
@@ -37,6 +36,7 @@ def read_output_topic(
             "auto.offset.reset": "earliest",
             "enable.partition.eof": True,
             "fetch.wait.max.ms": 20,  # The end of the partition is reported only after a fetch has waited in vain.
+            **(login or {}),
         }
     )
     try:

@@ -18,5 +18,10 @@ services:
   projector: *patient
   copier: *patient
   standby: *patient
+  copier-primary: *patient
+  validator: *patient
+  ingest-dr: *patient
+  projector-dr: *patient
+  validator-dr: *patient
   setup:
     command: [setup, apply, --partitions, "4", --log-time, events, --memory-days, "3650"]

@@ -20,11 +20,12 @@ from support.engine.engine import Engine
 from support.tree import ROOT
 from support.waiting import until
 
-__all__ = ["SERVICES", "Project", "known_outcomes", "running"]
+__all__ = ["FAILOVER_SERVICES", "SERVICES", "Project", "known_outcomes", "running"]
 
 HOST = ROOT / "deploy" / "compose" / "host.toml"
 LONG_TIMEOUTS_FILE = "tests/support/engine/patient.yaml"
-SERVICES = ("ingest", "r1", "r2", "r3", "projector", "copier", "standby")
+SERVICES = ("ingest", "r1", "r2", "r3", "projector", "copier", "standby")  # Every release has these.
+FAILOVER_SERVICES = ("copier-primary", "validator", "ingest-dr", "projector-dr", "validator-dr")
 LIST_LEFTOVERS = "docker ps -aq; docker volume ls -q; docker network ls -q --filter type=custom"
 TIMEOUT_S = 900.0
 
@@ -35,15 +36,22 @@ class Project:
     """A Compose project.
 
     files: override files for `compose.yaml`. config: the configuration for commands on the host. image: the services'
-    image. variables: additional environment variables for Compose.
+    image. is_patient: whether to add `patient.yaml`. variables: additional environment variables for Compose.
     """
 
     def __init__(
-        self, engine: Engine, *files: str, config: Path = HOST, image: str = "$FINALITY_IMAGE", **variables: str
+        self,
+        engine: Engine,
+        *files: str,
+        config: Path = HOST,
+        image: str = "$FINALITY_IMAGE",
+        is_patient: bool = True,
+        **variables: str,
     ) -> None:
         self.engine = engine
         self.config = config
-        names = " ".join(f"-f {name}" for name in ("compose.yaml", LONG_TIMEOUTS_FILE, *files))
+        files = (LONG_TIMEOUTS_FILE, *files) if is_patient else files
+        names = " ".join(f"-f {name}" for name in ("compose.yaml", *files))
         given = " ".join(f"{name}={shlex.quote(value)}" for name, value in variables.items())
         self._compose = f"{given} FINALITY_IMAGE={image} docker compose {names}"
 
@@ -81,7 +89,7 @@ class Project:
                 lambda site=site: self.jobs(site) == wanted, lambda site=site: self._describe_mismatch(site, wanted)
             )
         self._await(self._is_copied, "the copy")
-        self._await(lambda: not self._unhealthy(), lambda: f"{self._unhealthy()}")
+        self._await(lambda: not self.unhealthy(), lambda: f"{self.unhealthy()}")
 
     def outcome_record_counts(self) -> dict[str, int]:
         """The number of outcome records for each job in the output topic."""
@@ -103,7 +111,7 @@ class Project:
         rows = site["partitions"]
         return bool(rows) and all(row["position"] == row["input"] for row in rows)
 
-    def _unhealthy(self) -> list[tuple[str, ...]]:
+    def unhealthy(self) -> list[tuple[str, ...]]:
         """The containers that are neither healthy nor finished successfully."""
         rows = [(row["Service"], row["State"], row["Health"], str(row["ExitCode"])) for row in self.states()]
         return [row for row in rows if row[1:] not in {("running", "healthy", "0"), ("exited", "", "0")}]

@@ -11,3 +11,8 @@ services:
   projector: *released
   copier: *released
   standby: *released
+  copier-primary: &later {profiles: [later]} # The earlier releases do not have these services.
+  validator: *later
+  ingest-dr: *later
+  projector-dr: *later
+  validator-dr: *later

@@ -30,7 +30,8 @@ _CAUSES = {
     "validator": ("stopped", "kafka"),
     "executor": ("stopped",),
 }
-_DISCONNECTED = ("valkey-primary", "ingest", "r1", "r2 r3", "projector", "validator")
+_DISCONNECTED = ("valkey-primary", "r1", "r2 r3", "validator")
+_ISOLATED = ("ingest", "projector")  # These also leave the network `link`, on which they would still reach their Kafka.
 
 
 @contextmanager
@@ -69,9 +70,9 @@ def _paused(engine, services, causes):
     return _fault(engine, "pause", services, causes, "docker pause finality-{}-1", "docker unpause finality-{}-1")
 
 
-def _disconnected(engine, services, causes, network):
-    begin = f"docker network disconnect finality_{network} finality-{{}}-1"
-    end = f"docker network connect --alias {{}} finality_{network} finality-{{}}-1"
+def _disconnected(engine, services, causes, *networks):
+    begin = " && ".join(f"docker network disconnect finality_{one} finality-{{}}-1" for one in networks)
+    end = " && ".join(f"docker network connect --alias {{}} finality_{one} finality-{{}}-1" for one in networks)
     return _fault(engine, "disconnect", services, causes, begin, end)
 
 
@@ -108,6 +109,7 @@ def containers(folder: Path):
             *(_paused(engine, services, causes) for services, causes in _CAUSES.items()),
             _paused(engine, " ".join(_CAUSES), ("site", "kafka"))._replace(name="pause everything", part=EVERYTHING),
             *(_disconnected(engine, services, _CAUSES[services], "primary") for services in _DISCONNECTED),
+            *(_disconnected(engine, service, _CAUSES[service], "primary", "link") for service in _ISOLATED),
             _disconnected(engine, "copier", ("kafka", "site"), "link"),
             added_partitions(bootstraps["primary"], RAW),
         ]

@@ -9,11 +9,15 @@ services:
   setup:
     command: [setup, apply, --partitions, "2"] # Timers need the clock, which patient.yaml turns off.
   api: *patient
+  api-dr: *patient
   scaler: *patient
   placer: *patient
   archive: *patient
   indexer: *patient
+  indexer-dr: *patient
   postgres: *patient
   validator: *calling
+  validator-dr: *calling
   executor: *calling
+  executor-dr: *calling
   collector: *calling

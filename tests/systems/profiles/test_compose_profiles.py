@@ -9,7 +9,7 @@ from contextlib import ExitStack, closing
 
 import pytest
 
-from support.engine.project import HOST, SERVICES, Project, running
+from support.engine.project import FAILOVER_SERVICES, HOST, SERVICES, Project, running
 from support.tree import ROOT
 from support.workloads.declared import shows_working
 from support.workloads.deployed_site import DeployedSite, OutsideSystems, settings_for
@@ -19,6 +19,7 @@ SECRETS = ROOT / ".finality" / "secured"
 SECURED = "deploy/compose/secured/compose.yaml"
 OUTSIDE = "tests/systems/profiles/outside.yaml"
 TARGET = "http://scheduler:8080"  # The example action calls it.
+DR_API = "http://127.0.0.1:8081"
 RERUN = {"on": "VIOLATED", "action": "rerun", "budget": 1, "backoff": "0s", "expires": "10m"}
 CONTRACT = {"apiVersion": "finality.dev/v1alpha1", "kind": "StatefulJob", "metadata": {"name": "again"}}
 CONTRACT["spec"] = {"selector": {"series": "again"}, "targetState": {"phase": "SUCCEEDED"}, "compensations": [RERUN]}
@@ -146,16 +147,28 @@ def test_the_profile_placement_grants_a_claim(project, site):
     assert placer.wait(lambda: placer.request("POST", "claims", claim), "the claim")["node"] in ("n1", "n2")
 
 
-@shows_working("postgres", "indexer")
+@shows_working("postgres", "indexer", "indexer-dr")
 def test_the_profile_postgres_keeps_the_index_for_all_readers(project, site):
     project.configure(re.sub(r"(?m)^# (\[index\]|url = )", r"\1", project.settings.read_text()))
     project.add("postgres")
-    project.compose("up --wait --wait-timeout 400 --no-deps --force-recreate api validator scaler placer")
+    project.compose(
+        "up --wait --wait-timeout 400 --no-deps --force-recreate api validator scaler placer api-dr validator-dr"
+    )
     site.job("run/first", outcome="SATISFIED")
     site.send("default/canonical/shop/run/shared", "FAILED")
     site.job("run/shared", outcome="VIOLATED")
+    DeployedSite(DR_API, site.token, site.logs).job("run/shared", outcome="VIOLATED")
     assert "run/shared" in project.compose("exec -T postgres pg_dump --username finality --data-only")
     assert "sqlite" not in project.compose("exec -T api ls -R /var/tmp")
     if project.is_secured:
         seen = project.compose("--profile '*' logs") + project.engine.sh("docker inspect $(docker ps -aq)")
         assert (SECRETS / "postgres.password").read_text().strip() not in seen
+
+
+@shows_working(*FAILOVER_SERVICES, "api-dr", "executor-dr")
+def test_after_a_switchover_the_second_site_accepts_events_and_runs_actions(project, site, outside):
+    project.do("site", "switchover", "--wait", "300")
+    second = DeployedSite(DR_API, site.token, site.logs)
+    second.send("default/canonical/shop/run/18", "FAILED", series="again")
+    second.wait(lambda: "/jobs/18/rerun" in outside.posts(), "the action's request")
+    site.job("run/18", outcome="VIOLATED")
