@@ -26,7 +26,7 @@ def leading_site(context: Context) -> OpenSite:
 
     Another site that is unreachable, empty or being set up does not matter.
     """
-    names = list(context.sites)
+    names = list(context.sites) or ["primary"]
     if len(names) == 1:
         return open_site(context, names[0])
     opened: dict[str, OpenSite] = {}
