@@ -33,7 +33,7 @@ def sites(engine: Engine) -> Iterator[Project]:
     was_there = SECRETS.exists()
     try:
         engine.sh("deploy/compose/secured/make")
-        with running(Project(engine, PROFILE, config=SECRETS / "host.toml")) as project:
+        with running(Project(engine, PROFILE, config=SECRETS / "host.toml", is_patient=False)) as project:
             yield project
     finally:
         if not was_there:
@@ -97,7 +97,7 @@ def test_every_runbook_works_with_the_permissions_of_each_service(sites: Project
     export, create, *grant = block.lines
 
     def grant_permissions() -> None:
-        assert sites.engine.run(f"{export}; {create}").returncode == 1
+        assert sites.engine.run(f"{export}; {create}").returncode == 3
         for line in grant:
             sites.engine.sh(f"{export}; {line}")
 

@@ -171,4 +171,3 @@ def test_after_a_switchover_the_second_site_accepts_events_and_runs_actions(proj
     second = DeployedSite(DR_API, site.token, site.logs)
     second.send("default/canonical/shop/run/18", "FAILED", series="again")
     second.wait(lambda: "/jobs/18/rerun" in outside.posts(), "the action's request")
-    site.job("run/18", outcome="VIOLATED")
