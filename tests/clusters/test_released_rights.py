@@ -1,6 +1,6 @@
 """Separate services with the Kafka ACLs of release 5c6b0b2b, each under its own user.
 
-Releases 1.0.0 and 1.1.0 granted today's ACLs, which `test_rights.py` covers.
+Later releases granted more, and `test_rights.py` covers today's ACLs.
 """
 
 from __future__ import annotations
@@ -10,11 +10,17 @@ import tomllib
 from pathlib import Path
 
 from clusters.test_rights import PRINCIPALS, _written
+from finality.components.serve.first_start import require_permissions
+from finality.components.serve.site_role import Kind, role_of
+from finality.core.interfaces import ActiveSite
 from finality.features.drills.production.lifecycle import readiness_problems
+from finality.host.active_site import Epoch
 from finality.kafka.send_command import read_control
 from finality.kafka.setup import permissions
 from finality.kafka.setup.acls import add_missing, grants_of
+from finality.settings import load_context
 from finality.site.changes.process_reports import processes_of
+from finality.site.open_site import open_site
 from serve.own_topics import apply_source, command, without_standby
 from serve.served import OPTIONS, Served
 from support.command import finality
@@ -44,9 +50,13 @@ def test_services_keep_working_and_status_lists_missing_acls(secured, sites, mon
     # A site of that release runs no indexer, which is off until it is configured.
     principals = {service: user for service, user in PRINCIPALS.items() if service != "indexer"}
     current = [grant for grant in grants_of(here.site.names, PRINCIPALS) if grant.principal in principals.values()]
-    monkeypatch.setattr(permissions, "_table", lambda: RELEASED)
-    released = grants_of(here.site.names, principals)
-    (new,) = set(current) - set(released)  # A further permission needs a message in `site status` too.
+    with monkeypatch.context() as patch:
+        patch.setattr(permissions, "_table", lambda: RELEASED)
+        released = grants_of(here.site.names, principals)
+    added = set(current) - set(released)
+    of_executor = {grant for grant in added if grant.principal == PRINCIPALS["executor"]}
+    assert {grant.right.name for grant in of_executor} == {here.site.names.topic(kind) for kind in ("input", "log")}
+    (new,) = added - of_executor  # A further permission needs a message in `site status` too.
     for site in (here.site, here.dr):
         add_missing(site.kafka, released)
     (here.folder / "actions").mkdir()
@@ -60,6 +70,10 @@ def test_services_keep_working_and_status_lists_missing_acls(secured, sites, mon
         more += f'[alerts.receivers.hook]\nkind = "webhook"\nurl = "{receiver.url}/hook"\nkey = "{SECRET}"\n'
         path.write_text(path.read_text() + more)
         return path
+
+    executor = open_site(load_context(str(config("executor"))), "primary")
+    require_permissions(executor, ["executor"])
+    assert role_of(executor, Epoch(ActiveSite(2, "primary", 1), True, ())).kind is Kind.ACTIVE
 
     people = config("people")
     validator = config("validator")

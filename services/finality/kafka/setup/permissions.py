@@ -59,7 +59,12 @@ def rights_of(service: str, names: Names) -> list[Right]:
 
 def required_rights(service: str, names: Names) -> list[Right]:
     """Return the Kafka permissions without which a service does not start."""
-    optional = (*names.optional, names.notes) if service in ("ingest", "archive") else names.optional
+    added_later = {
+        "ingest": [names.notes],
+        "archive": [names.notes],
+        "executor": [names.topic("input"), names.topic("log")],
+    }
+    optional = (*names.optional, *added_later.get(service, ()))
     return [right for right in rights_of(service, names) if right.name not in optional]
 
 
