@@ -178,8 +178,11 @@ def test_each_slot_of_serve_handles_only_its_own_partitions(deploy):
     wanted = {f"{site}-slot-{slot}": {(slot, name) for name in services[site]} for site in SITES for slot in "01"}
 
     def handled():
+        """Ingest has no slots, and writes to every partition."""
         pages = {name: process.page("/metrics")[1] for name, process in sites.running.items()}
-        return {name: set(re.findall(r'partition="(\d+)".*service="(\w+)"', page)) for name, page in pages.items()}
+        return {
+            name: set(re.findall(r'partition="(\d+)".*service="(?!ingest)(\w+)"', page)) for name, page in pages.items()
+        }
 
     until(lambda: handled() == wanted, lambda: str(handled()))
 
