@@ -70,15 +70,17 @@ def test_an_upgrade_one_service_after_the_other_and_back(old: Project, engine: E
     new = Project(engine, OLD_CONFIG)
     with running(old):
         load = Load(new, tmp_path, 3 * len(SERVICES) + 2)
+        installed = fold_version(new, "primary")
         for release in (new, old, new):
             for service in SERVICES:
                 with load.replaying_next_batch():
                     release.start(service)
             if release is old:
                 load.judge()  # The rollback must work by itself, before the next upgrade could repair anything.
-        assert fold_version(new, "primary") < FOLD_VERSION
+        assert fold_version(new, "primary") == installed
         with load.replaying_next_batch():
-            new.do("site", "fold", FOLD_VERSION, "--wait", "150")
+            if installed < FOLD_VERSION:  # The last release may already have the newest version.
+                new.do("site", "fold", FOLD_VERSION, "--wait", "150")
         with load.replaying_next_batch():
             new.compose("restart r1")  # This voter must restore its state across the switch.
         load.judge()
