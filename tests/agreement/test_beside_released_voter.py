@@ -61,6 +61,7 @@ def refusal(here, *words):
     return command.output
 
 
+@pytest.mark.release
 def test_a_site_stays_on_version_2_until_its_last_old_voter_is_upgraded(case, released_voter, tmp_path):
     here = case(voters=("r1", "r2"), sources=("canonical",), fold_version=2, digest_every=10, partitions=1)
     here.finality("run", "ingest")
@@ -109,6 +110,7 @@ def outcome_of(here, job):
     return here.watch.latest_outcomes.get(job, ("", ""))[1]
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("released_voter", ["5c6b0b2b"], indirect=True)
 def test_a_site_on_version_3_switches_with_open_jobs(case, released_voter, tmp_path):
     here = case(voters=("r1", "r2"), sources=("canonical",), fold_version=3, digest_every=10, partitions=1)

@@ -37,7 +37,8 @@ def whole(stack3: Stack, tmp_path: Path) -> Iterator[Case]:
         yield here
 
 
-@pytest.mark.parametrize("rounds", [1, pytest.param(5, marks=pytest.mark.release)])
+@pytest.mark.release
+@pytest.mark.parametrize("rounds", [5])
 def test_each_broker_dies_in_turn_and_nothing_is_lost(whole: Case, stack3: Stack, rounds: int) -> None:
     here = whole
     work = Workload(borg_rows(1_000 * rounds))

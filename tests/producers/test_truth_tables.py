@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from support.cases.fault_case import Case
 from support.records.truth_tables import SETS, TIMEOUT_S, await_truth, truth_of
 from support.waiting import until
+
+pytestmark = pytest.mark.release
 
 
 def replay(case: Case, source: str, *files: Path) -> None:

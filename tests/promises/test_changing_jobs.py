@@ -8,6 +8,8 @@ import pytest
 
 from support.tree import ROOT
 
+pytestmark = pytest.mark.release
+
 
 @pytest.mark.parametrize(
     "story",

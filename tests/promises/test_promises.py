@@ -33,6 +33,7 @@ def test_calm_stories_have_no_violations(tmp_path):
     assert_no_violations(*results)
 
 
+@pytest.mark.release
 def test_seed_is_deterministic(player, tmp_path):
     assert without_times(play(tmp_path, "--only", "days", "--seed", 1)) == without_times([player(1)])
     assert without_times(play(tmp_path, "--story", "1.2")) == without_times([player("1.2")])

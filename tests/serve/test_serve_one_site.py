@@ -10,6 +10,7 @@ import sys
 import time
 
 import grpc
+import pytest
 
 from finality.api.stream.server import SERVICE, message
 from finality.kafka.client.connection import open_admin
@@ -79,6 +80,7 @@ def test_one_process_creates_its_topics_and_alerts_on_a_failed_job(serve, stack1
     assert {line["service"] for line in site.events("stopped")} == {"serve", *SITE, "scaler"}
 
 
+@pytest.mark.release
 def test_the_borg_sample_has_its_known_outcomes_despite_a_kill(serve, stack1, tmp_path):
     config = write_config(tmp_path, stack1)
     known = {key: outcome for key, (_, outcome) in known_outcomes().items() if "google-borg" in key}

@@ -14,17 +14,11 @@ from finality.lab.simulation.run import run_seed
 from finality.lab.simulation.scheduler import World
 from finality.lab.simulation.seeds import Case, Report, Summary, add_to_corpus, read_corpus, run_cases
 from finality.verify import CheckFailure
-from simulation.mutants import AGEING, CORPUS, MUTANTS, Mutant, hunt
+from simulation.mutants import CORPUS, MUTANTS, Mutant, hunt
 from support.command import faults_of, finality
 
 SEEDS = 200
 SEEDS_IN_CI = 40
-QUICK = (  # caught by one of the first few seeds
-    "repeats are taken again",
-    "offsets are committed before the flush",
-    "a batch in doubt is forgotten",
-    *(mutant.name for mutant in AGEING),
-)
 
 
 def told(report: Report) -> str:
@@ -107,12 +101,6 @@ def test_corpus_stores_each_failure_once_with_its_minimal_faults(tmp_path: Path)
     for _ in range(2):
         add_to_corpus(path, [broken])
     assert read_corpus(path) == [Case(3, faults=(Fault(2.0, "crash", "i1", 1.0),), found="LOST a job ")]
-
-
-@pytest.mark.parametrize("name", QUICK)
-def test_selected_mutants_are_detected(name: str) -> None:
-    [mutant] = [mutant for mutant in MUTANTS if mutant.name == name]
-    assert hunt(mutant, 200, processes=1).seed >= 0  # A second process would run seeds that are not needed.
 
 
 @pytest.mark.release

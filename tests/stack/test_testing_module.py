@@ -66,6 +66,7 @@ def example() -> str:
     return found
 
 
+@pytest.mark.release
 def test_documented_example_works_from_a_wheel_in_another_project(stack1: Stack, tmp_path: Path) -> None:
     """The page's example passes there, and with a wrong expectation it fails."""
     source = tmp_path / "source"  # without what earlier builds left in ours

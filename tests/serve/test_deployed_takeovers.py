@@ -161,7 +161,7 @@ def deploy(stack1, tmp_path):
     "layout",
     [
         pytest.param(chart, marks=pytest.mark.release),
-        pytest.param(systemd, marks=pytest.mark.slow),
+        systemd,
         pytest.param(serve_with_slots, marks=pytest.mark.release),
     ],
 )
@@ -172,6 +172,7 @@ def test_switchover_failover_and_both_failbacks_need_only_the_runbooks(layout, d
         operator.verify("outcomes.g2")
 
 
+@pytest.mark.release
 def test_each_slot_of_serve_handles_only_its_own_partitions(deploy):
     sites = deploy(serve_with_slots)
     services = {"primary": ("reconciler", "projector"), "dr": ("standby", "projector", "copier")}
