@@ -21,7 +21,13 @@ from support.waiting import until
 from support.web.alert_receivers import SECRET, WebhookServer
 
 pytestmark = pytest.mark.release
-NOT_HOW_TO = {"internals/TESTING.md", "internals/CONTRIBUTING.md", "reference/EVIDENCE.md", "README.md"}
+NOT_HOW_TO = {
+    "internals/TESTING.md",
+    "internals/TEST-DATA.md",
+    "internals/CONTRIBUTING.md",
+    "reference/EVIDENCE.md",
+    "README.md",
+}
 RUN_WHOLE = {
     "DEMO.md": "unit/cli/test_readme.py",
     "operate/ONE-MACHINE.md": "systems/guest/test_one_machine_page.py",
