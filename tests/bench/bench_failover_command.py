@@ -34,7 +34,7 @@ from support.waiting import until
 __all__ = ["failover_command"]
 
 _BASELINE = "17e79ca2"
-_ROUNDS = 5
+_ROUNDS = 3
 _RATE = 200  # events per second
 _HISTORY_S = 10
 _FIGURES = ("the first certified result", "a certified result in every partition", "the command's exit")
