@@ -110,6 +110,8 @@ class _Rebuild:
             _with_attempts(self._take_delta, open_job := self._job_of(entry), entry, state)
             if state.fold_version >= 6 and open_job.attempt_records is not None:
                 self._restart_timers(open_job, open_job.attempt_records)
+            elif state.fold_version >= 6:
+                self._doubt_late_ending(open_job)
         elif entry["kind"] == "outcome":
             self._take_outcome(self._job_of(entry), index, entry)
         elif entry["kind"] == "amendment" and (job := state.revive(entry["job"])) is not None:
@@ -160,7 +162,6 @@ class _Rebuild:
             job.phase = phase
         known = Event(job=job.key, **{field: entry[field] for field in ("created", "labels", "slot") if field in entry})
         if state.fold_version >= 6:
-            _drop_metrics(job, [*_judged_metrics(entry), *entry.get("metrics", ())])
             known = replace(known, metrics=_metrics_of(entry))
         job.merge(known, NO_TIME, version=state.fold_version)
         if known.slot and job.contract.deadline and job.counts_from_slot(known, state.fold_version):
@@ -186,6 +187,15 @@ class _Rebuild:
         watch_limits(state, job)
         watch_attempt(state, job, attempts)
 
+    def _doubt_late_ending(self, job: Job) -> None:
+        """Let a settling job expire if its end time is lost and its ending was certified after its deadline."""
+        deadline = job.contract.deadline
+        if not deadline or job.phase not in ENDED or job.end != NO_TIME:
+            return
+        if NO_TIME != job.begun < self._state.log_time - deadline:
+            job.flags |= EXPIRED
+            job.deadline = self._state.timers.until(job.key, DEADLINE, job.begun + deadline)
+
     def _take_outcome(self, job: Job, index: int, entry: dict[str, Any]) -> None:
         _with_attempts(_restate, job, entry, self._state)
         self._state.children.pop(job.key, None)
@@ -200,9 +210,12 @@ def _with_attempts(
     """Restore a job as if it had one attempt, and then add the attempts that its entry lists."""
     is_v5 = job.is_v5
     job.is_v5 = False
+    starts = _unnumbered_starts(entry) if state.fold_version >= 6 and not job.numbered else ()
+    if state.fold_version >= 6:
+        _drop_metrics(job, [*_judged_metrics(entry), *entry.get("metrics", ())])
     if job.extra is not None:
         job.extra.attempts = None
-    restore(job, entry)
+    restore(job, entry | {"attempts": 0} if len(starts) == 1 else entry)
     job.is_v5 = is_v5
     if "attempt_history" not in entry:
         return
@@ -215,7 +228,7 @@ def _with_attempts(
     if state.fold_version >= 6:
         job.flags |= OWN_LIMITS
         job.numbered = None  # The entry's own start is that of the shown attempt, which need not be the last.
-        job.starts = ()
+        job.starts = starts
         for ended, retry in pairwise(rows):
             if retry["number"] == ended["number"] and ended.get("end"):  # Only its announcement set the retry apart.
                 announced = Event(job=job.key, attempt=retry["number"], phase="PENDING")
@@ -225,12 +238,28 @@ def _with_attempts(
     for row in rows:
         is_shown = row.get("decides") or (row is rows[-1] and not any("decides" in other for other in rows))
         known = {name: row[name] for name in ("phase", "start", "end", "message") if name in row}
-        event = replace(shown if is_shown else Event(), job=job.key, attempt=row["number"], **known)
+        # The evidence of an earlier success is lost, but that of the shown one satisfies the contract as well.
+        is_like_shown = state.fold_version >= 6 and row.get("result") == entry.get("outcome") == "SATISFIED"
+        evidence = shown if is_shown or is_like_shown else Event()
+        event = replace(evidence, job=job.key, attempt=0 if starts else row["number"], **known)
         at = int(event.end or event.start or NO_TIME)
         job.merge(event, at, version=5)
         if is_shown:
             job.order = order_key(event, at, 5)
     judge_attempts(job, extra.attempts, is_final=entry["kind"] != "delta")
+
+
+def _unnumbered_starts(entry: dict[str, Any]) -> tuple[int, ...]:
+    """Return the starts of an entry's attempts if they alone tell the attempts apart, and otherwise nothing.
+
+    An entry numbers its attempts even if their source does not. Restored with those numbers, the last attempt would
+    absorb the reports of a further one. A source that does number its attempts can continue from the starts.
+    """
+    rows = entry.get("attempt_history") or [{"number": entry.get("attempts"), "start": entry.get("start")}]
+    if any("rerun" in row for row in rows):  # The fold gives the events of a rerun their attempt's number.
+        return ()
+    starts = [int(row["start"]) for number, row in enumerate(rows, 1) if row["number"] == number and row.get("start")]
+    return tuple(starts) if len(starts) == len(rows) and starts == sorted(set(starts)) else ()
 
 
 def _redescribe(job: Job, entry: dict[str, Any], order: OrderKey) -> None:

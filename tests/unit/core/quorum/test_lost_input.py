@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import random
+from functools import partial
 
 import pytest
 
@@ -17,9 +18,10 @@ from finality.core.log.read_entries import CertifiedEntry
 from finality.core.quorum.replica import AcceptedBlock
 from finality.core.quorum.resume_after_input_loss import start_after_loss
 from finality.core.records import KIND, TICK
+from support.histories.attempted_runs import let_timers_fire
 from support.histories.drawn import HistoryOptions, build
 from support.histories.long_partition import HOUR, SECOND, START, LongPartition
-from support.histories.small_partition import JOB
+from support.histories.small_partition import JOB, Partition
 
 
 def fold_all(fold, records, control):
@@ -173,3 +175,73 @@ def test_an_open_job_keeps_the_metrics_of_its_last_entry(saved_rows, lost_rows, 
     later = entries_after_waiting(Fold(part.genesis, rebuild(part, saved, known)), part.time)
 
     assert later[-1]["outcome"] == outcome
+
+
+ROWS = {"targetState": {"metrics": {"rows": ">= 1"}}}
+ONE_ROW = {"metrics": {"rows": "1"}}
+
+
+@pytest.mark.parametrize(
+    ("spec", "saved_reports", "lost_reports", "later_reports", "outcome"),
+    [
+        ({}, [], [("SUCCEEDED", 0, 70, {})], [("FAILED", 670, 740, {})], "VIOLATED"),
+        ({}, [], [("FAILED", 0, 10, {})], [("SUCCEEDED", 670, 740, {})], "SATISFIED"),
+        (
+            {"deadline": "300s"},
+            [],
+            [("FAILED", 0, 10, {}), ("SUCCEEDED", 30, 40, {})],
+            [("RUNNING", 85, 85, {})],
+            "EXPIRED",
+        ),
+        ({}, [], [("SUCCEEDED", 0, 70, {"attempt": 1})], [("FAILED", 670, 740, {"attempt": 2})], "VIOLATED"),
+        ({"deadline": "300s", "settle": "30s"}, [], [("SUCCEEDED", 0, 400, {})], [], "EXPIRED"),
+        (
+            ROWS,
+            [("FAILED", 0, 10, ONE_ROW | {"attempt": 1})],
+            [("RUNNING", 12, 12, {"attempt": 2}), ("SUCCEEDED", 12, 22, {"attempt": 2})],
+            [("CANCELLED", 600, 610, {"attempt": 3})],
+            "UNPROVEN",
+        ),
+        (
+            ROWS | {"settle": "30s", "limits": {"latency": "500s"}},
+            [],
+            [
+                ("RUNNING", 0, 0, {}),
+                ("SUCCEEDED", 0, 10, ONE_ROW),
+                ("SUCCEEDED", 412, 562, ONE_ROW),
+                ("FAILED", 637, 707, {}),
+            ],
+            [],
+            "VIOLATED",
+        ),
+    ],
+    ids=[
+        "unnumbered-retry-fails",
+        "unnumbered-retry-succeeds",
+        "unnumbered-retry-hangs",
+        "numbered-retry-fails",
+        "late-ending-was-settling",
+        "metric-of-an-earlier-attempt",
+        "repeat-fails-after-two-successes",
+    ],
+)
+def test_a_run_ends_as_it_would_have_without_the_loss(spec, saved_reports, lost_reports, later_reports, outcome):
+    def receive(part, reports):
+        for phase, start_s, at_s, fields in reports:
+            part.wait(1)
+            part.wait(max(START + at_s * SECOND - part.time, 1))
+            part.event(phase, start=START + start_s * SECOND, at=START + at_s * SECOND, **fields)
+
+    for has_loss in (False, True):
+        part = LongPartition({"settle": "none"} | spec, 6)
+        part.record = partial(Partition.record, part)  # The second implementation does not rebuild a state.
+        receive(part, saved_reports)
+        saved = State.restore(part.genesis, list(part.state.items()), part.state.index)
+        known = len(part.entries)
+        receive(part, lost_reports)
+        if has_loss:
+            part.fold = Fold(part.genesis, rebuild(part, saved, known))
+        receive(part, later_reports)
+        let_timers_fire(part)
+
+        assert part.last(JOB)["outcome"] == outcome, has_loss
