@@ -32,7 +32,7 @@ import finality
 from finality.api.analysis.pool import InProcess
 from finality.features.alerts.http_post import http_post
 from finality.features.alerts.smtp_post import Reply
-from finality.features.scripts.background import RETRY_S
+from finality.features.scripts.background import QUICK_RETRY_S, RETRY_S
 from finality.lab.simulation.models.votes import ModelVoteStore
 from finality.lab.simulation.recover_replica import begin
 from finality.outbound.http_messages import PossiblySent, Response
@@ -155,6 +155,13 @@ def _threads(installation):
         while not stop.is_set() and not work():
             yield installation.now() + RETRY_S
 
+    def quick_retries(work, duration_s):
+        deadline = installation.now() + duration_s
+        while installation.now() + QUICK_RETRY_S < deadline:
+            yield installation.now() + QUICK_RETRY_S
+            if work():
+                return
+
     def background(work):
         work()
         return SimpleNamespace(wait=lambda seconds=None: True)
@@ -164,6 +171,7 @@ def _threads(installation):
         "api.access.token_refresher:repeat": repeat,
         "kafka.client.concurrent_calls:map_concurrently": lambda work, items: list(map(work, items)),
         "features.scripts.background:keep_trying": lambda *given: installation.spawn(retries(*given)),
+        "features.scripts.background:retry_for": lambda *given: installation.spawn(quick_retries(*given)),
         "runtime.task_thread:repeat": repeat,
         "features.scripts.background:Background": background,
         "features.alerts.rate_limited_sender:SenderThread": _SynchronousSender,

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable
 
 RETRY_S = 5.0
+QUICK_RETRY_S = 0.25
 
 
 class Background:
@@ -25,3 +27,12 @@ def keep_trying(work: Callable[[], bool], stop: threading.Event) -> None:
     """Call `work` every few seconds until it succeeds or `stop` is set."""
     while not work() and not stop.wait(RETRY_S):
         pass
+
+
+def retry_for(work: Callable[[], bool], duration_s: float) -> None:
+    """Call `work` at short intervals until it succeeds or the time is over."""
+    deadline = time.monotonic() + duration_s
+    while time.monotonic() + QUICK_RETRY_S < deadline:
+        time.sleep(QUICK_RETRY_S)
+        if work():
+            return

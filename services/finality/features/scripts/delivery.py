@@ -19,6 +19,7 @@ _REPORTS = "script-runs"
 _BATCH = 100
 _TIMEOUT_S = 10.0
 _HEAD_START_S = 0.5
+_GAP_S = 6.0  # The site records an outage of this length as a gap.
 _INVALID = (400, 413)  # Sending the report again cannot help.
 _DENIED = (401, 403)
 _UNKNOWN_RUN = "Finality has no earlier run {}, so this retry counts as a separate run; check --name and --retry"
@@ -85,6 +86,13 @@ class Delivery:
             if not self._send(waiting, self.tenant):
                 return False
         return True
+
+    def may_be_short_outage(self) -> bool:
+        """Whether `flush` has failed in an outage that may end before the site records it as a gap.
+
+        Without a gap, the site would take a report that stays in the spool for a missed start or ending.
+        """
+        return (not self._status or self._status >= 500) and self.spool.waiting_s() < _GAP_S
 
     def outlook(self) -> str:
         """Say what will happen to a report that was added and could not be sent."""

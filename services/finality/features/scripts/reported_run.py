@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from finality.core.error_excerpt import end_with_error
 from finality.core.errors import UsageError
-from finality.features.scripts.background import Background, keep_trying
+from finality.features.scripts.background import Background, keep_trying, retry_for
 from finality.features.scripts.output_capture import CapturedText
 
 if TYPE_CHECKING:
@@ -172,12 +172,21 @@ class ReportedRun:
         delivery = self._stored(ending)
         results = []
         deadline = max(deadline, time.monotonic() + WAIT_S / 2)
-        sending = Background(lambda: results.append(delivery.flush()))
+
+        def flush() -> bool:
+            results.append(delivery.flush())
+            return results[-1]
+
+        def send() -> None:
+            if not flush() and delivery.may_be_short_outage():
+                retry_for(flush, deadline - time.monotonic())
+
+        sending = Background(send)
         outputs = self._stored_output(delivery, ending["phase"], ending["end"])
         sending.wait(max(deadline - time.monotonic(), 0))
         for line in dict.fromkeys(line for one in self._deliveries for line in one.warnings):
             self._warn(line)
-        if results != [True]:
+        if not any(results):
             trouble = delivery.trouble or f"no response within {WAIT_S:g} s"
             self._warn(f"the report of {self.name} was not sent ({trouble}); {delivery.outlook()}")
         elif any(one.keeps_output is not None for one in self._deliveries):

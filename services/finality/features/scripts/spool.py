@@ -68,6 +68,11 @@ class Spool:
             return _read([path for path in self._paths() if has_key(path, self.keys)][:most])
         return {}
 
+    def waiting_s(self) -> float:
+        """Return for how long the oldest report has waited, or 0 if there is none."""
+        now_ns = time.time_ns()
+        return max(((now_ns - int(path.name[:20])) / 10**9 for path in self.oldest(1)), default=0.0)
+
     def others(self) -> dict[Path, bytes]:
         """Return the reports that have none of this spool's keys, oldest first.
 

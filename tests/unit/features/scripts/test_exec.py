@@ -19,6 +19,7 @@ from finality.core.errors import UsageError
 from finality.core.event import encode_event
 from finality.features.scripts import spool
 from finality.features.scripts.arguments import Arguments, parse, seconds
+from finality.features.scripts.delivery import Delivery
 from support.api.intake_case import IntakeCase
 from support.records.folded import folded
 from support.terminal import Terminal
@@ -232,6 +233,37 @@ def test_reports_wait_in_a_private_spool_for_the_next_call_with_the_same_token(c
         pass
     assert [one.phase for one in folded(case.events, 3).values()] == ["SUCCEEDED", "FAILED", "SUCCEEDED"]
     until(lambda: not list(folder.iterdir()), "an empty spool")
+
+
+def test_an_ending_is_sent_again_during_an_outage_that_is_too_short_for_a_gap(case, tmp_path, monkeypatch, caplog):
+    def recover_after_refusal(delivery):
+        is_sent = flush(delivery)
+        case.is_down = False
+        return is_sent
+
+    flush = Delivery.flush
+    monkeypatch.setattr("finality.features.scripts.reported_run.WAIT_S", 60)
+    with job("backup"):
+        until(lambda: case.events, "the start")
+        case.is_down = True
+        monkeypatch.setattr(Delivery, "flush", recover_after_refusal)
+
+    assert [event.phase for event in case.events][-1] == "SUCCEEDED"
+    assert "was not sent" not in caplog.text
+    assert not list((tmp_path / "spool").glob("*.report"))
+
+
+def test_a_long_outage_does_not_delay_the_end(case, monkeypatch, caplog):
+    retries = []
+    monkeypatch.setattr("finality.features.scripts.reported_run.retry_for", lambda *given: retries.append(given))
+    monkeypatch.setattr("finality.features.scripts.reported_run.WAIT_S", 60)
+    monkeypatch.setattr(spool.Spool, "waiting_s", lambda _: 10.0)
+    case.is_down = True
+    with job("backup"):
+        pass
+
+    assert "will be sent by the next call" in caplog.text
+    assert not retries
 
 
 def test_a_server_that_hangs_delays_only_the_end_and_the_spool_stays_bounded(case, tmp_path, monkeypatch, caplog):

@@ -29,6 +29,7 @@ def case(served, tmp_path, monkeypatch):
     monkeypatch.setenv("FINALITY_URL", served.url)
     monkeypatch.setenv("FINALITY_SPOOL", str(served.spool))
     monkeypatch.setattr("finality.features.scripts.reported_run.WAIT_S", 60)
+    monkeypatch.setattr("finality.features.scripts.reported_run.retry_for", lambda *_: None)
     return served
 
 
