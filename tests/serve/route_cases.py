@@ -1,4 +1,4 @@
-"""A valid request for every route that is newer than the last release, in an order in which all of them succeed."""
+"""Valid requests for the tests of access rules, in an order in which all of them succeed. Add every new route."""
 
 from __future__ import annotations
 

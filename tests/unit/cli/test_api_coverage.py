@@ -54,10 +54,11 @@ def test_every_new_route_is_tried_with_each_role_and_from_another_tenant():
     paths = json.loads((ROOT / "schemas/openapi.json").read_text("utf-8"))["paths"]
     routes = {f"{method.upper()} {path}" for path, methods in paths.items() for method in methods}
     routes |= {f"POST /api/v1{operation.path}" for operation in all_operations()}
-    released = json.loads((ROOT / "tests/unit/released/5c6b0b2b.json").read_text("utf-8"))["routes"]
+    released = json.loads((ROOT / "tests/unit/released/e615541a.json").read_text("utf-8"))["routes"]
     tried = {" ".join(case.request).partition("?")[0] for case in route_cases(defaultdict(str))}
     # Producers may call these, so test_ping_clients.py tries their roles and tenants.
     tried |= {"PUT /api/v1/ping/{name}", "PUT /api/v1/ping/{name}/{event}"}
     # These need a site that keeps output, so test_output_routes.py tries their roles and tenants.
     tried |= {"POST /api/v1/script-outputs", "GET /api/v1/jobs/{key}/output.txt"}
-    assert routes - set(released) == tried
+    assert routes - set(released) <= tried
+    assert tried <= routes
