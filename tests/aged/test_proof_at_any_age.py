@@ -15,7 +15,6 @@ from msgspec.structs import replace
 
 from aged.proved_installation import PARTITIONS, Installation
 from finality.core.errors import DependencyError, Failed
-from finality.core.interfaces import log_of
 from finality.core.log.partition_copy import LogTail
 from finality.core.records import Record
 from finality.features.archive.check import verify_archived
@@ -25,6 +24,7 @@ from finality.features.archive.writer import ArchiveWriter
 from finality.kafka.oldest_readable_block import log_head
 from finality.lab.stack import Stack
 from finality.options import ArchiveOptions
+from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.snapshot_keeper import keep_snapshot
 from finality.settings import load_context
 from finality.site.open_site import open_site
@@ -47,7 +47,7 @@ def here(stack1: Stack, tmp_path_factory: pytest.TempPathFactory) -> Iterator[In
     try:
         made.start()
         made.await_snapshots()
-        ArchiveWriter(made.case.site.context, FolderStore(made.folder / "neglected"), log_of(print)).write()
+        ArchiveWriter(made.case.site.context, FolderStore(made.folder / "neglected"), SERVICE_LOG).write()
         made.work()
         made.old = made.await_snapshots()
         made.work()
@@ -99,7 +99,7 @@ def test_a_writer_that_is_killed_after_any_file_leaves_no_gap_and_no_duplicate(h
     folder = here.folder / "interrupted"
     for _ in count():
         try:
-            ArchiveWriter(here.case.site.context, Dying(folder), log_of(print)).write()
+            ArchiveWriter(here.case.site.context, Dying(folder), SERVICE_LOG).write()
             break
         except DependencyError:
             (stream,) = streams_in(FolderStore(folder))

@@ -47,7 +47,7 @@ class BaselineRuns:
         changes, self._entries = [change_of_entry(entry, 1) for entry in self._entries], []
         if changes:
             self._writer.write(changes, {})
-            self.sender.notice([change.said for change in changes])
+            self.sender.notice([change.run for change in changes])
 
     def _ended(self, series: str, end: int) -> dict[str, Any]:
         times = {"start": str(end - _MINUTE), "end": str(end), "actual": {"relative.runTime": "MISSING"}}

@@ -6,6 +6,7 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from finality.kafka.source_lag import KafkaLagWatch
+from finality.runtime.service_log import SERVICE_LOG
 from support.servers.kafka_case import KafkaCase, SystemClock, fresh_name
 from support.waiting import until
 
@@ -19,7 +20,7 @@ def test_an_open_transaction_holds_log_time_until_it_ends(kafka: KafkaCase) -> N
     kafka.fill(topic, [b"a"])
     consumer = Consumer({**kafka.settings.options, "group.id": group})
     consumer.commit(offsets=[TopicPartition(topic, 0, 1)], asynchronous=False)
-    watch = KafkaLagWatch(kafka.settings, group, prefix, 2.0, SystemClock(), lambda line: None)
+    watch = KafkaLagWatch(kafka.settings, group, prefix, 2.0, SystemClock(), SERVICE_LOG)
     until(lambda: not watch.held(), "free time: everything is read")
     producer = Producer({**kafka.settings.options, "transactional.id": topic})
     producer.init_transactions(60)

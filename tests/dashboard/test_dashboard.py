@@ -11,13 +11,12 @@ import pytest
 
 from finality.api.access.session_routes import session_routes
 from finality.api.http.serve import Server
-from finality.api.routes.alerts import alert_routes
 from finality.core.log.read_entries import CertifiedEntry
-from finality.features.alerts.listing import Listing
 from finality.runtime.telemetry.http_endpoints import Address
 from support.across_runs.morning import served_morning
 from support.across_runs.rolling_site import served_rollout
 from support.across_runs.stored_week import served_week
+from support.api.alert_routes import alert_routes
 from support.api.api_case import ApiCase, model_events
 from support.api.gate_case import GateCase
 from support.api.incident import served_incident
@@ -63,7 +62,7 @@ def test_an_operator_follows_a_chain_reruns_a_job_and_approves_a_request(tmp_pat
 
 def test_the_page_of_a_run_lists_its_attempts(tmp_path: Path) -> None:
     with closing(retried_runs(tmp_path)) as case:
-        case.app.register(alert_routes(case, Listing()))
+        case.app.register(alert_routes(case))
         case.app.register(session_routes(GateCase(is_local=True).gate))
         case.read()
         with closing(Server(case.app, Address("127.0.0.1", 0))) as server:
@@ -184,7 +183,7 @@ def test_the_real_api_shows_all_jobs_of_the_sample(tmp_path: Path) -> None:
         1000,
         history=lambda key, partition: (0, [entry for entry in known if said.search(entry.entry)]),
     )
-    case.app.register(alert_routes(case, Listing()))
+    case.app.register(alert_routes(case))
     case.app.register(session_routes(GateCase(is_local=True).gate))
     known += case.entries()[:1000]  # the models' come first
     case.read()

@@ -16,7 +16,6 @@ import msgspec
 
 from finality.api.access.session_routes import session_routes
 from finality.api.http.serve import Server
-from finality.api.routes.alerts import alert_routes
 from finality.core.contracts.read_yaml import load_contract
 from finality.core.event import Event
 from finality.features.actions.known_actions import ACTIONS, LOADED, KnownAction, KnownActions
@@ -26,6 +25,7 @@ from finality.features.alerts.problem import Problem
 from finality.features.contracts.apply import Applied
 from finality.runtime.telemetry.http_endpoints import Address
 from manual.pages import fenced
+from support.api.alert_routes import alert_routes
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase
 from support.api.recurring_jobs import SITE, current_fold
@@ -52,8 +52,8 @@ def served_run(folder: Path, *, is_rerun: bool) -> Iterator[str]:
     clock = [encoded_event(Event(job=f"other/s/i/run/{name}", at=str(start * 10**9), phase="RUNNING")) for name in "ab"]
     gate = GateCase(is_local=True)
     gate.now = time.time_ns()
-    routes = [session_routes(gate.gate), alert_routes(gate.gate, gate.gate.noted.listing, gate.gate)]
-    given = {"contracts": lambda: [Applied(contract, 1)], "noted": gate.gate.noted, "sites": lambda timeout_s: [SITE]}
+    routes = [session_routes(gate.gate), alert_routes(gate.gate, gate.gate.notes)]
+    given = {"contracts": lambda: [Applied(contract, 1)], "noted": gate.gate.notes, "sites": lambda timeout_s: [SITE]}
     with current_fold():
         case = ApiCase(folder, clock + events, 1, routes, msgspec.yaml.decode(text.replace("{on:", '{"on":')), **given)
     with closing(case), closing(gate.gate):

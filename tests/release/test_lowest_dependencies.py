@@ -53,7 +53,7 @@ IMPORT_ALL = """
 import importlib, pathlib, finality
 root = pathlib.Path(finality.__file__).parent
 for path in root.rglob("[!_]*.py"):
-    if path.parent.name not in ("client", "old_names") and "data" not in path.relative_to(root).parts:
+    if path.parent.name != "client" and "data" not in path.relative_to(root).parts:
         importlib.import_module(".".join(path.relative_to(root.parent).with_suffix("").parts))
 """
 IMPORTED = {

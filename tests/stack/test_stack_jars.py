@@ -9,7 +9,7 @@ import pytest
 import requests
 
 from finality.core.errors import DependencyError
-from finality.lab.stack import jars
+from finality.lab.stack.install import jars
 from finality.lab.stack.install.jars import JarCache, cache_folders
 from finality.lab.stack.install.lock import Jar, JarLock, load_lock
 

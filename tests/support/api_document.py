@@ -16,11 +16,10 @@ from finality.api.access.token_routes import token_routes
 from finality.api.intake.routes import intake_routes
 from finality.api.intake.script_routes import script_routes
 from finality.api.nodes.routes import agent_routes
-from finality.api.routes.alerts import alert_routes
 from finality.api.routes.receivers import receiver_routes
 from finality.settings import Context
+from support.api.alert_routes import alert_routes
 from support.api.api_case import ApiCase
-from support.api.gate_case import GateCase
 
 DOCUMENT = Path(__file__).parents[2] / "schemas" / "openapi.json"
 
@@ -37,7 +36,7 @@ def api_document() -> dict[str, Any]:
             intake_routes(Context(sites={}), unused, unused),
             script_routes(unused, unused),
             agent_routes(unused, unused),
-            alert_routes(unused, unused, GateCase().gate),
+            alert_routes(unused),
         ]
         case = ApiCase(Path(folder), (), more=more)
         with case.client() as client:

@@ -13,13 +13,13 @@ from finality.cli.progress import Bar
 from finality.cli.run import Service, run
 from finality.clock import rfc3339
 from finality.core.errors import Failed
-from finality.core.interfaces import log_of
 from finality.core.notes import Notes
 from finality.core.plurals import counted
 from finality.features.archive.check import describe_stream, require_streams
 from finality.features.archive.restore import restore_site
 from finality.features.archive.store import Store, open_store
 from finality.features.archive.writer import ArchiveWriter
+from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import Context
 
 app = typer.Typer(
@@ -112,7 +112,7 @@ def restore(
 def update_archive(context: Context, store: Store) -> ArchiveWriter:
     """Bring an archive up to date while showing progress, and return the writer with its counts."""
     with Bar(f"archiving to {store.location}") as bar:
-        writer = ArchiveWriter(context, store, log_of(note), lambda: bar.show(0, f"{writer.written:,} bytes"))
+        writer = ArchiveWriter(context, store, SERVICE_LOG, lambda: bar.show(0, f"{writer.written:,} bytes"))
         sites = writer.write()
     note(f"archived {', '.join(sites)} to {store.location}: {writer.written:,} new bytes")
     return writer

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from contextlib import ExitStack
 from functools import partial
-from pathlib import Path
 
 from finality.clock import SystemClock
 from finality.components.launch import Launch
@@ -13,14 +12,12 @@ from finality.core.names import Names
 from finality.features.drills.past_reports import REPORTS, past_drills
 from finality.features.run_output.writer import writer_for
 from finality.features.self_monitoring.monitor import Monitor
-from finality.host.shared_resources import Shared
 from finality.index.read_index import IndexReader
 from finality.index.runs import StoredRun
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.repeated_reads import RepeatedReads
 from finality.kafka.intake_heartbeat import BEAT_S, IntakeBeat
 from finality.runtime.telemetry.health import publish_work
-from finality.settings import Context
 
 try:
     from finality.api.access.oidc_login_routes import issuer_routes
@@ -105,10 +102,3 @@ def _beat(heartbeat: IntakeBeat, outbox: Outbox) -> None:
     """Write a heartbeat unless reports are being refused, which can happen although the heartbeat's topic works."""
     if not outbox.is_refusing:
         heartbeat.beat()
-
-
-def api_of(
-    context: Context, site: str, listen: str, cert: str, key: str, file: Path | None, drills: Path | None = None
-) -> HttpService:
-    """Build a standalone API service. `file` holds its job index, and `drills` the drill reports."""
-    return build(Launch(Shared(context, site, file), listen=listen, cert=cert, key=key, drills=drills))

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from contextlib import ExitStack
-from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from finality.clock import SystemClock
 from finality.components.launch import Launch
-from finality.components.validator_loop import LOOK_S, Validator
+from finality.components.validator_loop import Validator
 from finality.core.errors import UsageError
 from finality.core.interfaces import Clock
 from finality.core.metrics import MetricSample
@@ -26,24 +24,8 @@ from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import Context
 
 if TYPE_CHECKING:
-    from finality.api.caller_identity import Access
+    from finality.api.access.authenticator import Gate
     from finality.api.stream.server import JobStream
-
-
-class ValidatorOptions(NamedTuple):
-    """The options of a validator that serves the gRPC job stream at `listen`.
-
-    `cert` and `key` are PEM files for TLS, or "". `file` is the job index, or None for a temporary one. `look_s` is the
-    interval between checks of the open jobs. `closed` is called when the service closes.
-    """
-
-    listen: Address
-    cert: str = ""
-    key: str = ""
-    file: Path | None = None
-    look_s: float = LOOK_S
-    closed: Callable[[], None] = lambda: None
-    redacted: Callable[[], frozenset[str]] = frozenset
 
 
 def _stream_class() -> type[JobStream]:
@@ -59,24 +41,14 @@ class ValidatorService(Validator):
     """The validator with its gRPC job stream at `address`. Raises `UsageError` if it cannot listen there."""
 
     def __init__(
-        self,
-        context: Context,
-        site: str,
-        access: Access,
-        alerting: Alerting,
-        notes: Followed,
-        options: ValidatorOptions,
-        clock: Clock,
-        shared: Shared | None = None,
+        self, launch: Launch, listen: Address, gate: Gate, alerting: Alerting, notes: Followed, clock: Clock
     ) -> None:
-        shared = shared or Shared(context, site, options.file)
-        super().__init__(shared, alerting, notes, clock, options.look_s)
-        self._closed = options.closed
+        super().__init__(launch.shared, alerting, notes, clock)
+        self._gate = gate
         with ExitStack() as on_failure:
             on_failure.callback(self._stop_threads)
-            self._stream = _stream_class()(
-                shared.index(), access, options.listen, options.cert, options.key, options.redacted
-            )
+            index = launch.shared.index()
+            self._stream = _stream_class()(index, gate, listen, launch.cert, launch.key, gate.notes.redacted)
             on_failure.pop_all()
         self.address = self._stream.address
 
@@ -93,7 +65,7 @@ class ValidatorService(Validator):
         """End the streams, then close the validator."""
         self._stream.close()
         super().close()
-        self._closed()
+        self._gate.close()
 
 
 def check(context: Context) -> None:
@@ -116,7 +88,7 @@ def _alerting(shared: Shared, clock: Clock, on_failure: ExitStack) -> Alerting:
 def build(launch: Launch) -> Validator:
     """Build the validator, with the gRPC job stream if `launch.listen` is set."""
     if launch.listen:
-        return _with_stream(launch, LOOK_S)
+        return _with_stream(launch)
     shared = launch.shared
     clock = SystemClock()
     with ExitStack() as on_failure:
@@ -128,7 +100,7 @@ def build(launch: Launch) -> Validator:
     return validator
 
 
-def _with_stream(launch: Launch, look_s: float) -> ValidatorService:
+def _with_stream(launch: Launch) -> ValidatorService:
     _stream_class()
     from finality.components.gate import gate_of
 
@@ -140,15 +112,7 @@ def _with_stream(launch: Launch, look_s: float) -> ValidatorService:
         notes = shared.notes()
         on_failure.callback(notes.close)
         alerting = _alerting(shared, clock, on_failure)
-        options = ValidatorOptions(address, launch.cert, launch.key, None, look_s, gate.close, gate.notes.redacted)
-        service = ValidatorService(shared.context, shared.site, gate, alerting, notes, options, clock, shared)
+        service = ValidatorService(launch, address, gate, alerting, notes, clock)
         on_failure.pop_all()
     service.monitor = Monitor(shared, "validator", clock)
     return service
-
-
-def validator_of(
-    context: Context, site: str, listen: str, cert: str, key: str, file: Path | None, look_s: float = LOOK_S
-) -> ValidatorService:
-    """Build a standalone validator with its gRPC job stream. `file` holds its job index."""
-    return _with_stream(Launch(Shared(context, site, file), listen=listen, cert=cert, key=key), look_s)

@@ -6,7 +6,7 @@ timeout in seconds and never blocks for longer. Implementations raise the errors
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Literal, NamedTuple, Protocol
 
 import msgspec
@@ -25,7 +25,6 @@ __all__ = [
     "IntakeGaps",
     "LagWatch",
     "Level",
-    "LineLog",
     "Log",
     "NoAlerts",
     "NoLagWatch",
@@ -41,7 +40,6 @@ __all__ = [
     "SourcePartition",
     "SourceWatch",
     "StepHook",
-    "log_of",
     "unread_of",
 ]
 
@@ -286,43 +284,6 @@ class Log(Protocol):
 
     def ends(self, state: str, text: str = "", about: str = "", **values: object) -> None:
         """Clear a condition if it is active. A non-empty `text` is logged either way."""
-
-
-class LineLog:
-    """Adapts a function that prints lines, which earlier releases accepted, to the `Log` interface."""
-
-    def __init__(self, say: Callable[[str], None]) -> None:
-        self._say = say
-        self._states: set[tuple[str, str]] = set()
-
-    def event(self, event: str, text: str, level: Level = "info", **values: object) -> None:
-        """Print the text of a one-time event."""
-        self._say(text)
-
-    def begins(
-        self,
-        state: str,
-        text: str,
-        about: str = "",
-        quiet_period_s: float | None = None,
-        level: Level = "warning",
-        **values: object,
-    ) -> None:
-        """Print the text of a blocking condition the first time that it is reported. It prints no reminders."""
-        if (state, about) not in self._states:
-            self._states.add((state, about))
-            self._say(text)
-
-    def ends(self, state: str, text: str = "", about: str = "", **values: object) -> None:
-        """Clear a blocking condition, and print `text` if it is not empty."""
-        self._states.discard((state, about))
-        if text:
-            self._say(text)
-
-
-def log_of(log: Log | Callable[[str], None]) -> Log:
-    """Return a `Log` unchanged, or wrap a line-printing function in one."""
-    return LineLog(log) if callable(log) else log
 
 
 class LagWatch(Protocol):

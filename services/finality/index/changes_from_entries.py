@@ -39,19 +39,14 @@ class Change(NamedTuple):
     partition: int
     number: int
     changed: int
-    said: StoredRun
+    run: StoredRun
     entry: bytes
     proof: CertifiedEntry | None
 
     @property
-    def run(self) -> StoredRun:
-        """The run as this entry describes it. This is an alias of the field `said`, whose name was released."""
-        return self.said
-
-    @property
     def request(self) -> str:
         """The ID of an action request for the job, if the entry is one. It then describes no run."""
-        return _decode_request(self.entry).id if self.said.kind == "command" else ""
+        return _decode_request(self.entry).id if self.run.kind == "command" else ""
 
     @property
     def is_from_operator(self) -> bool:

@@ -11,12 +11,12 @@ resolved by the next process, once that has caught up.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 from typing import Any
 
 from finality.core.alerts import PASSING, Alert, PublishedAlert, decode_alert, encode_alert
 from finality.core.errors import FinalityError
-from finality.core.interfaces import Log, log_of
+from finality.core.interfaces import Log
 from finality.core.names import Names
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.connection import KafkaSettings
@@ -42,9 +42,9 @@ def read_alerts(settings: KafkaSettings, names: Names) -> dict[str, PublishedAle
 class KafkaAlerts:
     """The Kafka implementation of `Alerts`, for one replica at one site."""
 
-    def __init__(self, settings: KafkaSettings, names: Names, replica: str, log: Log | Callable[[str], None]) -> None:
+    def __init__(self, settings: KafkaSettings, names: Names, replica: str, log: Log) -> None:
         self._appender = KafkaAppender(settings, names.alerts)
-        self._log = log_of(log)
+        self._log = log
         self._said: dict[str, Alert] = {}  # the alerts that were published as open
         self._on_way: dict[int, tuple[Alert, bool]] = {}
         for key, told in read_alerts(settings, names).items():

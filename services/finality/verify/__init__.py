@@ -18,7 +18,6 @@ records that were sent, and outcomes with the known truth of the data.
 Both `finality verify` and the fault tests use these checks. Fetching and waiting for records is up to the caller.
 """
 
-from finality.verify.check_copy import CopyReport, check_copy
 from finality.verify.check_input import check_sent
 from finality.verify.check_log import LogReport, check_log
 from finality.verify.check_outcomes import check_outcomes, said_of_jobs
@@ -27,10 +26,8 @@ from finality.verify.findings import CheckFailure, compare_sequences
 
 __all__ = [
     "CheckFailure",
-    "CopyReport",
     "FarLog",
     "LogReport",
-    "check_copy",
     "check_log",
     "check_outcomes",
     "check_sent",

@@ -18,7 +18,7 @@ from finality.core.hashing import chain_next
 from finality.core.log.accept_blocks import Block, decode_log_record
 from finality.core.log.partition_copy import LogTail
 from finality.core.records import COPY, Record, decode_copy
-from finality.verify.check_copy import CopyEnd
+from finality.verify.copy_end import CopyEnd
 
 
 class FarLog:

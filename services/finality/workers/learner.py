@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from finality.core.alerts import Alert
 from finality.core.batch_size import Portion
-from finality.core.interfaces import Alerts, Log, RecordReader, log_of
+from finality.core.interfaces import Alerts, Log, RecordReader
 from finality.core.jobs.accelerated.state import state_class
 from finality.core.jobs.fold import Fold
 from finality.core.jobs.state import State
@@ -76,7 +76,7 @@ class Learner:
         name: str,
         readers: tuple[RecordReader, RecordReader],
         alerts: Alerts,
-        log: Log | Callable[[str], None],
+        log: Log,
         starts: Mapping[int, LearnerStart] | None = None,
         new_storage: Callable[[], Storage] = Storage,
     ) -> None:
@@ -84,7 +84,7 @@ class Learner:
         self._name = name
         self._input, self._certified = readers
         self._alerts = alerts
-        self._log = log_of(log)
+        self._log = log
         self._caught_up = False
         self._portion = Portion(1_000)
         self.places = {

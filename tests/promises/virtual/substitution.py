@@ -40,7 +40,7 @@ from finality.runtime.run_loop import spare_collector
 from finality.state_files.state_file import StateFile
 from promises.virtual import kafka
 
-_UNUSED = ("__main__", "old_names", "airflow", "testing", "bucket", "solver", "placer", "stream.", "keda", "protobuf")
+_UNUSED = ("__main__", "airflow", "testing", "bucket", "solver", "placer", "stream.", "keda", "protobuf")
 _LAZY_LIBRARIES = (
     "attrs",
     "anyio._backends._asyncio",

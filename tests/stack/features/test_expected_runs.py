@@ -9,10 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from finality.components import validator_tasks
-from finality.components.validator import validator_of
+from finality.components import validator as validator_component
+from finality.components import validator_loop, validator_tasks
+from finality.components.launch import Launch
 from finality.core.notes import note_key
 from finality.features.schedules.expected_runs import TIMETABLE, moment, timetable_id
+from finality.host.shared_resources import Shared
 from finality.lab.stack import Stack
 from finality.settings import load_context
 from finality.site.contract_commands import contract_history
@@ -59,7 +61,9 @@ def test_a_slot_without_a_run_gets_an_outcome_and_a_run_gets_its_slot(site: Serv
     (site.folder / "run.ndjson").write_text(json.dumps(run) + "\n")
     site.command("replay", "--source", "canonical", str(site.folder / "run.ndjson"))
 
-    service = validator_of(load_context(str(site.config)), "primary", "127.0.0.1:0", "", "", None, 0.1)
+    monkeypatch.setattr(validator_loop, "LOOK_S", 0.1)
+    shared = Shared(load_context(str(site.config)), "primary")
+    service = validator_component.build(Launch(shared, listen="127.0.0.1:0"))
     known = {"tenant": "acme", "contract": "nightly", "upto": (slots[0] - 1) // 10**6}
     service.notes.notes.put_note(note_key(TIMETABLE, timetable_id("acme", "nightly")), known, time.time_ns())
     wanted = {f"acme/canonical/expected/run/nightly@{moment(slot)}" for slot in (slots[0], slots[2])}

@@ -14,7 +14,10 @@ import grpc
 import pytest
 
 from finality.api.stream.server import SERVICE, message
-from finality.components.validator import validator_of
+from finality.components import validator as validator_component
+from finality.components import validator_loop
+from finality.components.launch import Launch
+from finality.host.shared_resources import Shared
 from finality.lab.stack import Stack
 from finality.settings import load_context
 from support.api.served_site import ServedSite
@@ -59,7 +62,8 @@ class Case:
         self.service = self.begin()
 
     def begin(self) -> Any:
-        return validator_of(load_context(str(self.site.config)), "primary", "127.0.0.1:0", "", "", None, 0.1)
+        shared = Shared(load_context(str(self.site.config)), "primary")
+        return validator_component.build(Launch(shared, listen="127.0.0.1:0"))
 
     def apply(self, **settle: str) -> None:
         file = self.site.folder / "contracts.yaml"
@@ -99,6 +103,11 @@ class Case:
         self.receiver.close()
         self.model.shutdown()
         self.model.server_close()
+
+
+@pytest.fixture(autouse=True)
+def frequent_checks(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(validator_loop, "LOOK_S", 0.1)
 
 
 @pytest.fixture

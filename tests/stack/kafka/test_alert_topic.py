@@ -14,6 +14,7 @@ from finality.core.names import Names
 from finality.kafka.alerts_topic import KafkaAlerts, read_alerts
 from finality.kafka.client.connection import open_admin
 from finality.kafka.client.read_to_end import end_offsets
+from finality.runtime.service_log import ServiceLog, plain_lines
 from support.servers.kafka_case import KafkaCase, fresh_name
 from support.waiting import until
 
@@ -29,15 +30,15 @@ def test_alert_is_written_once_and_resolved_by_the_next_process(kafka: KafkaCase
     def records() -> int:
         return end_offsets(kafka.settings, names.alerts)[0]
 
-    first = KafkaAlerts(kafka.settings, names, "r1", said.append)
+    first = KafkaAlerts(kafka.settings, names, "r1", ServiceLog(plain_lines(said.append)))
     for _ in range(5):
         first.show([STALL], ())
     until(lambda: records() == 1, "the alert")
     assert said == [STALL.text]
-    neighbour = KafkaAlerts(kafka.settings, names, "r2", said.append)
+    neighbour = KafkaAlerts(kafka.settings, names, "r2", ServiceLog(plain_lines(said.append)))
     neighbour.show([OTHER], {3})
     until(lambda: records() == 2, "the neighbour's")
-    second = KafkaAlerts(kafka.settings, names, "r1", said.append)
+    second = KafkaAlerts(kafka.settings, names, "r1", ServiceLog(plain_lines(said.append)))
     second.show([], {0, 1})
     second.show([], ())
     assert records() == 2, "it has not read partition 3 yet, and knows nothing"
@@ -51,7 +52,7 @@ def test_alert_is_written_once_and_resolved_by_the_next_process(kafka: KafkaCase
 def test_shutdown_resolves_stall_alerts_but_keeps_quarantine_alerts(kafka: KafkaCase) -> None:
     names = Names.of(fresh_name())
     kafka.create(names.alerts, 1, {"cleanup.policy": "compact"})
-    alerts = KafkaAlerts(kafka.settings, names, "r1", lambda line: None)
+    alerts = KafkaAlerts(kafka.settings, names, "r1", ServiceLog(plain_lines(lambda line: None)))
     wrong = Alert("QUARANTINED", "primary", "r1", 3, "FOLD", "QUARANTINED: compare builds", 7, 9)
     alerts.show([STALL, wrong], ())
 
@@ -67,7 +68,7 @@ def test_alerts_rejected_by_the_broker_are_retried(kafka: KafkaCase) -> None:
     names = Names.of(fresh_name())
     kafka.create(names.alerts, 1, {"cleanup.policy": "compact", "max.message.bytes": "100"})
     said: list[str] = []
-    alerts = KafkaAlerts(kafka.settings, names, "r1", said.append)
+    alerts = KafkaAlerts(kafka.settings, names, "r1", ServiceLog(plain_lines(said.append)))
     second = Alert("STALLED", "primary", "r1", 4, "VOTERS", "STALLED: start r3", 7, 9)
     for _ in range(50):
         alerts.show([STALL, second], ())

@@ -9,6 +9,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, Topi
 from finality.kafka import source_lag
 from finality.kafka.client.connection import open_consumer
 from finality.kafka.source_lag import KafkaLagWatch
+from finality.runtime.service_log import ServiceLog, plain_lines
 from support.servers.kafka_case import KafkaCase, SystemClock, fresh_name
 from support.waiting import until
 
@@ -24,7 +25,9 @@ class _Watched:
         self.prefix = f"{fresh_name()}.raw."
         self.group = f"{self.prefix}group"
         self.said: list[str] = []
-        self._watch = KafkaLagWatch(kafka.settings, self.group, self.prefix, bound_s, SystemClock(), self.said.append)
+        self._watch = KafkaLagWatch(
+            kafka.settings, self.group, self.prefix, bound_s, SystemClock(), ServiceLog(plain_lines(self.said.append))
+        )
 
     def topic(self) -> str:
         return self.kafka.create(f"{self.prefix}a", 1, {"message.timestamp.type": "LogAppendTime"})

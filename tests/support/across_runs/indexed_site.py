@@ -66,7 +66,7 @@ class IndexedSite:
                 self.latest_entries[entry["job"]] = entry
                 self.entries.append(entry)
                 if self.sender is not None:
-                    self.sender.notice([change.said])
+                    self.sender.notice([change.run])
 
     def event(self, event: dict) -> None:
         self.fold(partition_of(event["job"].encode(), len(self.parts)), EVENT, json.dumps(event).encode())

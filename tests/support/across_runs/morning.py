@@ -12,12 +12,11 @@ from finality.api.caller_identity import EVERYBODY, Principal
 from finality.api.http.app import build_app
 from finality.api.http.change_stream import Changes
 from finality.api.http.serve import Server
-from finality.api.routes.alerts import alert_routes
-from finality.features.alerts.listing import Listing
 from finality.features.contracts.apply import Applied
 from finality.runtime.telemetry.http_endpoints import Address
 from support.across_runs.dependent_runs import MINUTE, SECOND, contract, key, run
 from support.across_runs.indexed_site import IndexedSite
+from support.api.alert_routes import alert_routes
 from support.api.api_case import api_dependencies
 from support.api.gate_case import GateCase
 
@@ -63,7 +62,7 @@ class MorningPipelineSite(IndexedSite):
         applied = [Applied(one, 1) for one in self.applied]
         changes.begin("ab", {0: 0})
         given = api_dependencies(self.jobs, changes, contracts=lambda: applied, ticks=lambda: True)
-        return build_app(given, self, [alert_routes(self, Listing()), session_routes(GateCase(is_local=True).gate)])
+        return build_app(given, self, [alert_routes(self), session_routes(GateCase(is_local=True).gate)])
 
 
 def slow_morning(folder: Path) -> MorningPipelineSite:

@@ -94,7 +94,7 @@ class WatchedSite(IndexedSite):
     def end(self, started, phase="SUCCEEDED", **fields):
         self.event(started | {"phase": phase, "at": str(self.time), "end": str(self.time)} | fields)
         self.wait(10 * SECOND)
-        return self.jobs.job(started["job"]).said
+        return self.jobs.job(started["job"]).run
 
     def run(self, name, phase="SUCCEEDED", instance="prod", **fields):
         started = self.start(name, instance, **fields)
@@ -136,7 +136,7 @@ class WatchedSite(IndexedSite):
     def missed(self):
         """The series, host and day of each missed slot."""
         rows = [
-            self.jobs.job(job).said for job, row in self.latest_entries.items() if row.get("reason") == "NEVER_BEGAN"
+            self.jobs.job(job).run for job, row in self.latest_entries.items() if row.get("reason") == "NEVER_BEGAN"
         ]
         return [(row.group, *row.labels.values(), (int(row.slot) - MIDNIGHT) // DAY) for row in rows]
 

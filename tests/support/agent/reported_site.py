@@ -17,20 +17,19 @@ from finality.api.intake.admission import Admission
 from finality.api.intake.rate_buckets import RateBuckets
 from finality.api.intake.script_routes import script_routes
 from finality.api.nodes.routes import agent_routes
-from finality.api.routes.alerts import alert_routes
 from finality.core.contracts.contract import compile_contract
 from finality.core.errors import DependencyError
 from finality.core.event import encode_event
 from finality.core.hashing import encode
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.records import EVENT, TICK
-from finality.features.alerts.listing import Listing
 from finality.features.contracts.apply import Applied
 from finality.index.read_index import IndexReader
 from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter, change_of
 from finality.runtime.telemetry.http_endpoints import Address
 from finality.sources.registry import source_by_name
+from support.api.alert_routes import alert_routes
 from support.api.api_case import api_dependencies
 from support.api.gate_case import GateCase
 from support.histories.small_partition import BASE, Partition
@@ -55,14 +54,14 @@ class ReportedSite:
         changes.begin("ab", {0: 0})
         known = {
             "contracts": lambda: self._contracts,
-            "noted": gate.noted,
+            "noted": gate.notes,
             "say": gate.put_note,
             "history": self._history,
         }
         given = api_dependencies(self.jobs, changes, **known)
         admission = Admission(gate, self, RateBuckets({}))
         more = [agent_routes(given, admission, by_root), script_routes(admission, None), session_routes(gate)]
-        self.app = build_app(given, gate, [*more, alert_routes(gate, Listing())])
+        self.app = build_app(given, gate, [*more, alert_routes(gate)])
         self._server = None
         self.tick()
 
@@ -91,11 +90,11 @@ class ReportedSite:
     def runs(self, name: str) -> list:
         """The latest entry of each run of a script."""
         keys = dict.fromkeys(msgspec.json.decode(one.entry)["job"] for one in list(self.entries))
-        return [self.jobs.job(key).said for key in keys if f"/run/{name}@" in key]
+        return [self.jobs.job(key).run for key in keys if f"/run/{name}@" in key]
 
     def decisions(self, part: str) -> list:
         """The recorded decisions about the jobs whose keys contain this text."""
-        records = self.access.gate.noted.interventions.values()
+        records = self.access.gate.notes.interventions.values()
         return [one for record in records if part in record.job for one in record.decisions]
 
     def actions(self, part: str) -> list[str]:

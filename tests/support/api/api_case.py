@@ -21,10 +21,10 @@ from finality.index.follow_log import LogFollower
 from finality.index.read_index import IndexReader
 from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter
-from finality.old_names.given import Given
 from finality.site.jobs import speaks_of
 from finality.sources.base import SourceSettings
 from finality.sources.canonical import Canonical
+from support.api.given_backend import Given
 from support.histories.borg_history import HOME, EncodedEvent, encoded_event
 from support.histories.log_history import MemoryLog, certified_log
 

@@ -10,10 +10,9 @@ from typing import Any
 
 from finality.api.access.session_routes import session_routes
 from finality.api.http.serve import Server
-from finality.api.routes.alerts import alert_routes
 from finality.core.event import Event
-from finality.features.alerts.listing import Listing
 from finality.runtime.telemetry.http_endpoints import Address
+from support.api.alert_routes import alert_routes
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase
 from support.api.recurring_jobs import current_fold
@@ -101,7 +100,7 @@ def incident_case(folder: Path, events: list[Event], **what: Any) -> ApiCase:
 def served_incident(folder: Path, kind: str = "midway") -> Iterator[str]:
     """The URL of an API whose incident ended an hour ago."""
     with closing(incident_case(folder, incident_events(time.time_ns() - 11 * 3_600 * SECOND, kind))) as case:
-        case.app.register(alert_routes(case, Listing()))
+        case.app.register(alert_routes(case))
         case.app.register(session_routes(GateCase(is_local=True).gate))
         with closing(Server(case.app, Address("127.0.0.1", 0))) as server:
             yield f"http://{server.address}"

@@ -6,12 +6,12 @@ from contextlib import closing, contextmanager
 
 from finality.api.access.session_routes import session_routes
 from finality.api.http.serve import Server
-from finality.api.routes.alerts import alert_routes
 from finality.core.contracts.read_yaml import load_contract
 from finality.core.event import Event
 from finality.features.alerts.rules.misses_from_entries import Problems
 from finality.runtime.telemetry.http_endpoints import Address
 from support.api.alert_case import MINUTE, AlertCase
+from support.api.alert_routes import alert_routes
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase
 from support.api.recurring_jobs import CONTRACT, SITE, current_fold
@@ -52,8 +52,8 @@ def served_open_incident(folder):
     """The URL of the API, whose caller is an administrator."""
     gate = GateCase(is_local=True)
     gate.now = time.time_ns()
-    routes = [session_routes(gate.gate), alert_routes(gate.gate, gate.gate.noted.listing, gate.gate)]
-    given = {"sites": lambda timeout_s: [SITE], "noted": gate.gate.noted}
+    routes = [session_routes(gate.gate), alert_routes(gate.gate, gate.gate.notes)]
+    given = {"sites": lambda timeout_s: [SITE], "noted": gate.gate.notes}
     with current_fold():
         case = ApiCase(folder, _events(gate.now), 1, routes, CONTRACT | {"spec": SPEC}, **given)
     with closing(case):

@@ -11,9 +11,7 @@ import httpx
 from finality.api.access.session_routes import session_routes
 from finality.api.backend.notes import NoteStore
 from finality.api.http.serve import Server
-from finality.api.routes.alerts import alert_routes
 from finality.core.notes import Notes
-from finality.features.alerts.listing import Listing
 from finality.features.redaction.records import REDACTIONS, Redaction
 from finality.features.run_output.store import OutputStore
 from finality.features.run_output.writer import writer_for
@@ -21,6 +19,7 @@ from finality.options import RunOutputOptions
 from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import Context
 from finality.sources.event_rules import RuleSettings
+from support.api.alert_routes import alert_routes
 from support.api.api_case import CONTRACT, ApiCase
 from support.api.intake_case import IntakeCase
 from support.api.recurring_jobs import current_fold
@@ -80,7 +79,7 @@ class OutputSite:
         with current_fold():
             events = map(encoded_event, self.intake.events)
             self.case = ApiCase(folder, events, 1, (), self._contract, context=lambda: context, noted=self._notes)
-        self.case.app.register(alert_routes(self.case, Listing()))
+        self.case.app.register(alert_routes(self.case))
         self.case.app.register(session_routes(self.intake.access.gate))
         self.case.read()
         server = Server(self.case.app, Address("127.0.0.1", 0))

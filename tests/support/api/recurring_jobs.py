@@ -19,7 +19,6 @@ import msgspec
 
 from finality.api.access.session_routes import session_routes
 from finality.api.http.serve import Server
-from finality.api.routes.alerts import alert_routes
 from finality.core.contracts.read_yaml import load_contract
 from finality.core.log.genesis import FOLD_VERSION, decode_genesis, encode_genesis
 from finality.features.alerts.alert_state import ALERT, StoredAlert
@@ -29,6 +28,7 @@ from finality.lab.example_jobs import recurring_events
 from finality.options import AlertOptions, ReceiverOptions
 from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import Context
+from support.api.alert_routes import alert_routes
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase
 from support.histories import log_history
@@ -74,9 +74,9 @@ def served_series(folder: Path, port: int = 0) -> Iterator[str]:
     _open_alerts(gate)
     contract, faults = load_contract(json.dumps(CONTRACT), "contract")
     assert contract is not None, faults
-    routes = [session_routes(gate.gate), alert_routes(gate.gate, gate.gate.noted.listing, gate.gate)]
+    routes = [session_routes(gate.gate), alert_routes(gate.gate, gate.gate.notes)]
     events = map(encoded_event, recurring_events(gate.now))
-    given = {"contracts": lambda: [Applied(contract, 1)], "noted": gate.gate.noted}
+    given = {"contracts": lambda: [Applied(contract, 1)], "noted": gate.gate.notes}
     receivers = {"on-call": ReceiverOptions(kind="slack", url="http://127.0.0.1:9/slack")}
     given["context"] = lambda: Context(sites={}, alerts=AlertOptions(receivers=receivers))
     with current_fold():

@@ -46,7 +46,7 @@ class RerunChain:
         self.request = self._note(Done(WAITING, "rerun-job", 1, "awaiting approval", 0, approval=pending))
         known = KnownActions({"acme": {"rerun-job": KnownAction(1_800)}})
         self.gate.gate.put_note(ACTIONS.kind, LOADED, msgspec.to_builtins(known))
-        given = {"noted": self.gate.gate.noted, "say": self.gate.gate.put_note, "rerun": self.asked.append}
+        given = {"noted": self.gate.gate.notes, "say": self.gate.gate.put_note, "rerun": self.asked.append}
         with current_fold():
             self.case = ApiCase(folder, map(encoded_event, self._events), 1, (), _DOCUMENT, **given)
         self.case.read()

@@ -33,7 +33,7 @@ from finality.core.errors import FinalityError
 from finality.core.interfaces import StepHook
 from finality.runtime.build import copier_of, ingest_of, learner_of, reconciler_of
 from finality.runtime.build_projector import projector_of
-from finality.runtime.run_loop import Loop, patiently, run_loop
+from finality.runtime.run_loop import Loop, Stop, patiently, run_steps
 from finality.runtime.service_log import SERVICE_LOG, plain_lines
 from finality.runtime.telemetry.collect import ServiceMetrics, registry_of
 from finality.runtime.telemetry.health import Pulse
@@ -43,6 +43,8 @@ from finality.site.open_site import open_site
 from finality.workers.reconciler import ReconcilerOptions
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from contextlib import closing
+
 from support.cases.planted import inject_driver_faults, inject_fold_faults  # this file runs as a script
 
 SIGNALS = {"kill": signal.SIGKILL, "stop": signal.SIGSTOP, "rest": None}
@@ -164,7 +166,11 @@ def main(words: list[str]) -> int:
         loop = patiently(lambda: build(chosen, probe), SERVICE_LOG, pulse=pulse)
         metrics.watch(loop)
         print_line("ready")
-        run_loop(exit_with_parent(loop.step), loop.close, SERVICE_LOG, pulse)
+        stop = Stop()
+        signal.signal(signal.SIGTERM, stop.ask)
+        signal.signal(signal.SIGINT, stop.ask)
+        with closing(loop):
+            run_steps(exit_with_parent(loop.step), SERVICE_LOG, pulse, stop)
     except FinalityError as error:
         print_line(str(error))
         return error.exit_code

@@ -21,10 +21,11 @@ from finality.kafka.load_state import recover
 from finality.lab.stack import Stack
 from finality.settings import load_context
 from finality.site.open_site import OpenSite, open_site
-from finality.verify import CheckFailure, CopyReport, check_copy, check_log, check_outcomes, check_sent, said_of_jobs
+from finality.verify import CheckFailure, check_log, check_outcomes, check_sent, said_of_jobs
 from support.cases.fault_case import Case
 from support.cases.partition_reader import PartitionReader
 from support.cases.running import Running
+from support.cases.whole_copy import CopyReport, check_copy
 from support.cases.workload import Workload
 from support.command import finality
 from support.waiting import until

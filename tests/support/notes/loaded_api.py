@@ -108,7 +108,7 @@ class LoadedApi:
         self.other.settle(1)
         self.keeper.step()
         assert self.principal().name == "ann"
-        assert len(gate.noted.orders(ident)) == 1
-        assert gate.noted.listing.probe("acme", ident) == ""
+        assert len(gate.notes.orders(ident)) == 1
+        assert gate.notes.listing.probe("acme", ident) == ""
         assert INTERVENTIONS.get(self.other.notes, ident, now)
         assert self.link.stored[f"order/{ident}".encode()]

@@ -65,7 +65,7 @@ def test_the_batch_job_is_limited_and_frozen_and_a_stop_undoes_it(site, box):
     assert limits_of(box, "hog") == ["10", "50000", str(box.cores[0]), "999"]
     assert limits_of(box, "vital")[:2] == ["102400", "-1"]
     assert agent.metric("finality_agent_frozen_jobs") == agent.metric("finality_agent_short_of_memory") == 1
-    until(lambda: site.access.gate.noted.nodes["n1"].is_short_of_memory, "the node's report")
+    until(lambda: site.access.gate.notes.nodes["n1"].is_short_of_memory, "the node's report")
     second = box.agent(f"--state={box.folder}/other", waits=False)
     assert (second.process.wait(60), "another agent" in second.output, is_frozen(box, "hog")) == (3, True, True)
 
@@ -81,7 +81,7 @@ def test_the_batch_job_is_limited_and_frozen_and_a_stop_undoes_it(site, box):
         == ["1024", "-1", box.file("cpuset", "cpuset.cpus").read_text().strip(), "0"]
     )
     assert site.actions("hog") == ["limit", "freeze", "thaw", "freeze", "thaw", "release"]
-    assert not site.access.gate.noted.nodes["n1"].is_short_of_memory
+    assert not site.access.gate.notes.nodes["n1"].is_short_of_memory
     for job in (hog, vital):
         assert job.communicate("\n", 60)[1] == ""
         assert job.returncode == 0

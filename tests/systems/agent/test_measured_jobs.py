@@ -82,7 +82,7 @@ def test_usage_and_faults_appear_on_the_right_job(site, traced):
     assert first == {name: run.metrics for name, run in runs.items()}, "no summary needed an amendment"
     assert agent.metric("finality_agent_write_errors_total") == 7
     assert agent.metric("finality_agent_oom_kills_total") == 1
-    node = site.access.gate.noted.nodes["n1"]
+    node = site.access.gate.notes.nodes["n1"]
     assert (node.has_ebpf, node.guard, 0 < node.memory < 1) == (True, "on", True)
     assert agent.stop() == 0
     assert not traced.file("unified", "own").exists()
@@ -130,7 +130,7 @@ def test_pods_and_slurm_jobs_get_their_summaries_and_are_never_changed(site, tra
         traced.create(path)
     (traced.folder / "pod-logs" / f"team_etl-29-x7k2p_{POD}").mkdir(parents=True)
     agent = traced.agent("--guard=on", "--grace=0.5s")
-    until(lambda: site.access.gate.noted.nodes, "the first report")
+    until(lambda: site.access.gate.notes.nodes, "the first report")
     for path in (pod, f"{pod}/container", slurm, f"{slurm}/step_0", "kubepods/burstable/pod" + POD[:-1] + "7"):
         traced.create(path)
     array = {"SLURM_ARRAY_JOB_ID": "4711", "SLURM_ARRAY_TASK_ID": "1"}
@@ -153,9 +153,9 @@ def test_pods_and_slurm_jobs_get_their_summaries_and_are_never_changed(site, tra
     for key, series in zip(keys, ("etl", "array"), strict=True):  # The collector sees the Slurm job only now.
         site.event(key, "SUCCEEDED", series=series)
     site.tick()
-    until(lambda: not any(site.jobs.job(key).said.delta for key in keys), lambda: f"the summaries: {agent.output}")
+    until(lambda: not any(site.jobs.job(key).run.delta for key in keys), lambda: f"the summaries: {agent.output}")
     site.tick(31)
-    runs = [site.jobs.job(key).said for key in keys]
+    runs = [site.jobs.job(key).run for key in keys]
     assert [(run.kind, run.outcome) for run in runs] == [("outcome", "SATISFIED")] * 2
     assert [numbers(run)["cpu_seconds"] for run in runs] == pytest.approx(kernel, rel=0.05)
     errors = {name: value for name, value in numbers(runs[0]).items() if "errors" in name}

@@ -8,10 +8,9 @@ from contextlib import closing
 from finality.api.access.session_routes import session_routes
 from finality.api.backend.notes import NoteStore
 from finality.api.http.serve import Server
-from finality.api.routes.alerts import alert_routes
 from finality.core.notes import Notes, note_key
-from finality.features.alerts.listing import Listing
 from finality.runtime.telemetry.http_endpoints import Address
+from support.api.alert_routes import alert_routes
 from support.api.api_case import ApiCase, model_events
 from support.api.gate_case import GateCase
 from support.placement.served_placer import served_placer
@@ -30,7 +29,7 @@ def test_the_dashboard_shows_quota_against_use_and_each_decision(tmp_path):
         served_placer(say, "acme/canonical/nightly/training/ranking-0309") as placer,
         closing(ApiCase(tmp_path, model_events(), noted=noted, placer=placer)) as case,
     ):
-        case.app.register(alert_routes(case, Listing()))
+        case.app.register(alert_routes(case))
         case.app.register(session_routes(GateCase(is_local=True).gate))
         case.read()
         with closing(Server(case.app, Address("127.0.0.1", 0))) as server:

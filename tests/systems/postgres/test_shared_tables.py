@@ -113,7 +113,7 @@ def test_any_name_is_stored_and_found(index, jobs, name, monkeypatch):
     Writer(index).write("b", 2, series="100 other")
     assert [row.name for row in jobs.series(SeriesQuery(name=name), 9)[0]] == [name]
     found, _ = jobs.page(JobQuery(text="not-in-a-key", phrase=searchable(name)), 9)
-    assert [row.said.series for row in found] == [name]
+    assert [row.run.series for row in found] == [name]
 
 
 def test_the_longest_names_and_labels_fit_into_the_indexes(index, jobs):

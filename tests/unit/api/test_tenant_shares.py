@@ -71,7 +71,7 @@ def test_slow_request_limit_does_not_lock_out_other_callers(tmp_path, monkeypatc
     monkeypatch.setattr(exports, "EXPORTS", 1)
     with closing(ApiCase(tmp_path, model_events(), verify=work)) as case, ThreadPoolExecutor() as pool:
         case.read()
-        key = case.jobs.page(JobQuery(), 1)[0][0].said.job
+        key = case.jobs.page(JobQuery(), 1)[0][0].run.job
         case.principals["team"] = RED._replace(tenants=frozenset({key.partition("/")[0]}))
         monkeypatch.setattr(case.jobs, "every", work)
         call = ("GET", "/api/v1/jobs.csv") if route == "export" else ("POST", f"/api/v1/jobs/{key}/verify")

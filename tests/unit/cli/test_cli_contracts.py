@@ -9,7 +9,7 @@ import pytest
 
 from finality.core.jobs.outcome import OUTCOMES
 from finality.features.contracts.apply import load
-from finality.features.contracts.dry_run import rehearse
+from finality.features.contracts.dry_run import Rehearsal
 from finality.lab.expected_outcomes import truth_of_table
 from finality.sources.files import FileRecords
 from support.command import faults_of, finality
@@ -95,10 +95,12 @@ def test_model_runs_give_the_expected_outcomes_together_and_alone(tmp_path: Path
     for company in (list(truth), *([job] for job in truth)):
         path = tmp_path / "some.ndjson"
         path.write_text("".join(line for line in events if any(f'"{job}"' in line for job in company)))
-        jobs, rejected = rehearse(contract, FileRecords([path]))
-        said = {job: (word["phase"], word.get("outcome", "")) for job, word in jobs.items()}
+        records = FileRecords([path])
+        rehearsal = Rehearsal([contract])
+        rehearsal.read(records, lambda *_: None)
+        said = {job: (word["phase"], word.get("outcome", "")) for job, word in rehearsal.said.items()}
         assert said == {job: (truth[job].phase, truth[job].outcome) for job in company}
-        assert rejected == 0
+        assert rehearsal.rejected == records.refused.total() == 0
 
 
 def test_dry_run_excludes_jobs_that_the_contract_does_not_select(tmp_path: Path) -> None:

@@ -55,7 +55,7 @@ def client(api: ServedApi) -> Finality:
 def test_client_imports_only_the_standard_library_and_msgspec() -> None:
     client = loaded("finality.client")
     rooms = {name.split(".")[1] for name in client if name.startswith("finality.")}
-    assert rooms == {"api", "client", "clock", "core", "features", "formats", "old_names"}
+    assert rooms == {"api", "client", "clock", "core", "features", "formats"}
     features = {name.split(".")[2] for name in client if name.startswith("finality.features.")}
     assert features == {"causes", "contracts", "placement", "scripts", "series"}
     packages = {name.partition(".")[0] for name in client - loaded("msgspec")}

@@ -34,7 +34,7 @@ class Part:
         time.sleep(0.01)
         self.work(self)
         return 0
-    def figures(self):
+    def metrics(self):
         return []
     def close(self):
         SERVICE_LOG.event("closed", "closed")

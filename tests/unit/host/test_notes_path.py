@@ -71,7 +71,7 @@ def test_a_session_expires_without_any_write_and_then_leaves_the_topic():
 def test_requests_read_while_another_thread_writes():
     api = LoadedApi(100)
     interval = sys.getswitchinterval()
-    noted = api.gate.noted
+    noted = api.gate.notes
     sys.setswitchinterval(1e-5)
     try:
         with ThreadPoolExecutor(1) as pool:

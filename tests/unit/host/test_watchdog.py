@@ -63,7 +63,7 @@ class Part:
             globals()[sys.argv[1]]()
             SERVICE_LOG.event("returned", "returned")
         return 0
-    def figures(self):
+    def metrics(self):
         return []
     def drain(self):
         SERVICE_LOG.event("drained", "drained")

@@ -17,10 +17,11 @@ from msgspec.structs import replace
 from typer.testing import CliRunner
 
 from finality.api.backend.notes import NoteStore
+from finality.api.backend.server_backend import FollowingBackend
 from finality.api.caller_identity import EVERYBODY
 from finality.api.http.app import build_app
 from finality.api.http.change_stream import Changes
-from finality.api.service import ApiOptions, ApiService
+from finality.api.service import HttpService
 from finality.cli import jobs as jobs_command
 from finality.core.errors import Failed, IntegrityFault, Retry
 from finality.core.event import Event
@@ -31,6 +32,7 @@ from finality.core.notes import Notes
 from finality.core.quorum.replica import Replica
 from finality.features.objectives import verification
 from finality.features.objectives.documents import LogPosition
+from finality.host.shared_resources import Shared
 from finality.index import backfill, catch_up_status, follow_log, horizon, job_index
 from finality.index.job_index import JobIndex
 from finality.index.job_query import JobQuery
@@ -240,8 +242,8 @@ def test_a_partial_index_never_looks_like_a_complete_list(site: Site, tmp_path: 
 
 def test_the_api_is_not_ready_until_the_index_has_caught_up(site: Site, tmp_path: Path) -> None:
     access: Any = None
-    options = ApiOptions(Address("127.0.0.1", 0), NoteStore(), file=tmp_path / "index")
-    with closing(ApiService(Context(sites={}), "primary", access, options)) as service:
+    backend = FollowingBackend(Shared(Context(sites={}), "primary", tmp_path / "index"), NoteStore())
+    with closing(HttpService(backend, access, [], Address("127.0.0.1", 0))) as service:
         pulse = Pulse()
         ServiceMetrics({}, pulse, dict).watch(service)
         service.step()

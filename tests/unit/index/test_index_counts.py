@@ -42,18 +42,18 @@ def check_counts(jobs, rng):
     assert len(rows) > 90
     for _ in range(20):
         since, until = sorted(T0 + rng.choice([rng.randrange(130 * HOUR), rng.randrange(6) * DAY]) for _ in range(2))
-        own = [row for row in rows if row.said.job.startswith("acme/")]
-        ended = Counter(row.said.outcome for row in own if since <= (row.said.ended or 0) < until)
+        own = [row for row in rows if row.run.job.startswith("acme/")]
+        ended = Counter(row.run.outcome for row in own if since <= (row.run.ended or 0) < until)
         assert jobs.counts(JobQuery(frozenset({"acme"}), since=since, until=until)) == ended
-        within = [row for row in own if since <= period_time(row.said) < until]
+        within = [row for row in own if since <= period_time(row.run) < until]
         with jobs.snapshot(60) as base:
             period = PeriodJobs(base, (since, until))
             plain = [one.rows[-1] for one in period.plain(CONTRACT)]
             assert {row.id for row in within} - {one.id for one in period.others(CONTRACT)} == {row.id for row in plain}
             counted = period.count_plain(CONTRACT, period.span, [row.id for row in plain[:2]])
-            by_day = Counter(period_time(row.said) // DAY for row in plain[2:])
+            by_day = Counter(period_time(row.run) // DAY for row in plain[2:])
             assert {time // DAY: count for time, _, count in counted} == by_day
-            assert period.series(CONTRACT) == {row.said.series for row in within}
+            assert period.series(CONTRACT) == {row.run.series for row in within}
 
 
 @pytest.mark.parametrize(("seed", "batch"), [(1, 7), (2, 1_000)])

@@ -70,7 +70,7 @@ def test_no_entry_is_lost_while_the_contracts_cannot_be_read(tmp_path, monkeypat
             follower.step()
         follower.step()
     with closing(IndexReader(tmp_path / "i")) as jobs:
-        assert [one.row.said.member.title for one in jobs.members("acme", "load", 9)] == ["prod, host=x"]
+        assert [one.row.run.member.title for one in jobs.members("acme", "load", 9)] == ["prod, host=x"]
 
 
 def test_the_api_and_the_command_show_the_last_selected_run(tmp_path, monkeypatch):

@@ -33,7 +33,7 @@ def test_omitted_fields_except_the_message_keep_their_last_value(tmp_path: Path)
         row = reader.job(KEY)
     assert row is not None
     assert row.entry == later[1].entry, "the certified bytes stay as they are"
-    for said in (row.said, later[1].said):
+    for said in (row.run, later[1].run):
         assert said.display_name == "Billing 1"
         assert said.series == "billing"
         assert said.url == "u"
@@ -44,11 +44,11 @@ def test_omitted_fields_except_the_message_keep_their_last_value(tmp_path: Path)
 
 def test_an_older_entry_supplies_only_what_is_missing(tmp_path: Path) -> None:
     index_runs(tmp_path / "i", [run_entry("a", 1, url="new")])
-    older = change_of_entry(run_entry("a", 1, "", series="billing", url="old"), 1).said
+    older = change_of_entry(run_entry("a", 1, "", series="billing", url="old"), 1).run
     with closing(IndexWriter(open_tables(tmp_path / "i", "h"))) as writer:
         writer.write([], {}, earlier=[older])
     with closing(IndexReader(tmp_path / "i")) as reader:
-        said = reader.page(JobQuery(), 9)[0][0].said
+        said = reader.page(JobQuery(), 9)[0][0].run
     assert said.series == "billing"
     assert said.url == "new"
     assert said.outcome == "SATISFIED"
@@ -71,7 +71,7 @@ def test_the_file_of_an_earlier_release_keeps_its_jobs(tmp_path: Path) -> None:
     earlier_file(tmp_path / "i")
     index_runs(tmp_path / "i", [run_entry("b", 0, series="billing")], first=2)
     with closing(IndexReader(tmp_path / "i")) as reader:
-        assert [row.said.display_name for row in reader.page(JobQuery(), 9)[0]] == ["billing", "a"]
+        assert [row.run.display_name for row in reader.page(JobQuery(), 9)[0]] == ["billing", "a"]
         assert reader.counts(JobQuery()) == {"SATISFIED": 1, "VIOLATED": 1}
 
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from finality.cli.site import judge
+from finality.cli.site_status import judge
 from finality.core.errors import DependencyError, Failed
-from finality.site.status import idle_line
+from finality.site.status_lines import idle_line
 
 
 def document(lives: tuple[bool | None, ...], leader: str | None = None, active: bool | None = True) -> dict:

@@ -37,7 +37,7 @@ def test_the_diagram_shows_the_enforced_layers():
 
 
 def test_the_diagram_shows_the_packages_that_exist():
-    assert drawn("Entry points") | drawn("Engine") | {"features", "old_names"} == modules_in(PACKAGE)
+    assert drawn("Entry points") | drawn("Engine") | {"features"} == modules_in(PACKAGE)
     assert drawn("Features") == modules_in(PACKAGE / "features")
 
 

@@ -17,7 +17,6 @@ ALLOWED = {
     "api/access/token_refresher.py": {"note_key", "put_note"},
     "api/access/authenticator.py": {"put_note"},
     "api/backend/notes.py": {"note_key", "put_note"},
-    "old_names/note_commands.py": {"note_key", "put_note"},
     "api/intake/ping_pairing.py": {"note_key"},
     "kafka/notes_tail.py": {"note_key"},
 }

@@ -15,7 +15,8 @@ from finality.core.log.genesis import decode_genesis
 from finality.core.log.mirror_copy import Mirrored
 from finality.core.log.partition_copy import Copy, InputTail, LogTail
 from finality.core.records import COPY, KIND, Out, Record
-from finality.verify import FarLog, check_copy, compare_logs
+from finality.verify import FarLog, compare_logs
+from support.cases.whole_copy import check_copy
 from support.histories.made_history import GENESIS_VALUE, HOME, History
 
 DR = Home("other", 1)

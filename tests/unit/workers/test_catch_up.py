@@ -6,11 +6,12 @@ import re
 
 from finality.core.quorum import check_saved_state
 from finality.core.quorum.check_saved_state import REASONS
+from finality.runtime.service_log import SERVICE_LOG
 from finality.workers.reconciler.catch_up_progress import CatchUp, CatchUps, ReplicaStart
 
 
 def test_first_start_reports_that_no_state_was_saved() -> None:
-    arrived = CatchUps(0, {}, print)
+    arrived = CatchUps(0, {}, SERVICE_LOG)
     arrived.rows = [CatchUp(one, ReplicaStart(1, "NO_FLUSH", 0), 0, 1.0) for one in (0, 1)]
     assert arrived.line().endswith("from genesis because of NO_FLUSH (no state was saved yet): partitions 0, 1")
 

@@ -4,11 +4,11 @@ from unittest.mock import Mock
 
 import pytest
 
+from finality.clock import SystemClock
 from finality.core.errors import Fenced
 from finality.core.interfaces import NoStepHook
 from finality.core.log.accept_input import Home, InputTip
 from finality.core.log.partition_copy import InputTail, LogTail
-from finality.runtime.run_loop import SystemClock
 from finality.workers.copier import Copier, CopierInterfaces, Tails
 
 PRIMARY = Home("primary", 1)

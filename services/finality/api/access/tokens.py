@@ -19,7 +19,6 @@ from finality.features.alerts.notification import iso
 from finality.site.audit.stored_changes import audited_as
 
 Grade = Literal["reader", "operator", "admin", "producer"]
-GRADES: tuple[Grade, ...] = ("reader", "operator", "admin", "producer")
 # kinds of notes
 TOKEN = "token"
 SESSION = "session"

@@ -33,7 +33,7 @@ _Ended = Annotated[bool, Parameter(description=f"List the latest {MAX_ENDED} ale
 _OnlyId = Annotated[str, Parameter(description="Only the alert with this ID.", max_length=200)]
 
 
-def job_alert_routes(backend: Backend, access: Access, *, is_read_only: bool = False) -> Router:
+def job_alert_routes(backend: Backend, access: Access) -> Router:
     """Return the routes below `/api/v1/job-alerts` and `/api/v1/silences`."""
 
     @get("/job-alerts", summary="List job alerts", responses=may_answer(), sync_to_thread=True)
@@ -60,10 +60,8 @@ def job_alert_routes(backend: Backend, access: Access, *, is_read_only: bool = F
             for ident, silence in found.items()
         ]
 
-    handlers = [job_alerts, silences]
-    if not is_read_only:
-        add, remove = _silence_routes(backend)
-        handlers = [job_alerts, *with_options(silences, add), remove, *_alert_changes(backend)]
+    add, remove = _silence_routes(backend)
+    handlers = [job_alerts, *with_options(silences, add), remove, *_alert_changes(backend)]
     return Router("/api/v1", route_handlers=handlers, guards=[doorkeeper(access)])
 
 

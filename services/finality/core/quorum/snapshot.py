@@ -36,10 +36,6 @@ class Snapshot(NamedTuple):
         next(lines)
         return chain((self.marker.header,), lines)
 
-    def matches_digest(self) -> bool:
-        """Whether the items add up to the digest in the commit record."""
-        return items_match(self.marker, self.items())
-
 
 class Unreadable(NamedTuple):
     """A stored snapshot that is damaged."""

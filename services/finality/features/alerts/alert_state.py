@@ -176,7 +176,6 @@ class StoredAlert(msgspec.Struct, omit_defaults=True):
     - `last_added_ms`: when a job was last added. `since`: the time of the latest of their problems.
     - `emptied`: when its last job recovered.
     - `returned`: it reopened within the quiet period.
-    - `met`, `held`: only the methods in `old_names/standing.py` set these.
     - `more`: the jobs that are only counted. `most`: the peak number of jobs since it opened.
     - `series`: set if it is grouped by series.
     - `receivers`: the only ones that get it, or () for all.
@@ -194,10 +193,8 @@ class StoredAlert(msgspec.Struct, omit_defaults=True):
     ended: int = 0
     last_added_ms: int = msgspec.field(default=0, name="broke")
     since: int = 0
-    met: int = 0
     emptied: int = 0
     returned: bool = False
-    held: bool = False
     more: int = 0
     most: int = 0
     jobs: dict[str, int] = {}
@@ -299,12 +296,12 @@ class StoredAlert(msgspec.Struct, omit_defaults=True):
             self.restored = 0
         self.turn = self.turn + 1
         self.opened = now_ms
-        self.held = False
         self.covered = ()
         self.summary = self.incident = ""
         self.root_profile = None
         self.is_root_ok = False
-        self.since = self.met = self.most = 0
+        self.since = 0
+        self.most = 0
 
     def record_removed(self, jobs: Mapping[str, int]) -> None:
         """Record these jobs as removed, and keep only the latest `KNOWN` such records."""

@@ -216,10 +216,3 @@ class Rehearsal:
     def count(results: Sequence[dict[str, Any]]) -> dict[str, int]:
         """Count the runs by outcome."""
         return dict(sorted(Counter(str(row["outcome"]) for row in results if "counted_as" not in row).items()))
-
-
-def rehearse(contract: Contract, records: FileRecords) -> tuple[dict[str, dict[str, Any]], int]:
-    """Dry-run one contract on records. Return the latest entry of every job, and the number of rejected records."""
-    rehearsal = Rehearsal([contract])
-    rehearsal.read(records, lambda *_: None)
-    return rehearsal.said, rehearsal.rejected + records.refused.total()

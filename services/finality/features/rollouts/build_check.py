@@ -21,6 +21,7 @@ from finality.core.quorum.snapshot import Snapshot
 from finality.kafka.client.read_to_end import start_offsets
 from finality.kafka.snapshots_topic import continued_snapshots, read_checkpoint
 from finality.runtime.learner_start import is_certified, restored_state
+from finality.runtime.service_log import ServiceLog
 from finality.site.open_site import OpenSite
 from finality.workers.learner import Learner, LearnerStart
 
@@ -95,7 +96,8 @@ def check_partition(
     ):
         starts = {partition: start} if start else {}
         readers = (inputs, log)
-        learner = Learner(site.genesis_value, [partition], site.home, "", readers, _NoAlerts(), lambda _: None, starts)
+        silent = ServiceLog(lambda *_: None)
+        learner = Learner(site.genesis_value, [partition], site.home, "", readers, _NoAlerts(), silent, starts)
         return _compare(learner, partition, tip, entries, shown)
 
 

@@ -78,7 +78,7 @@ class _Written:
         self._advanced, self.rows = time.monotonic(), self.rows + len(changes)
         rows = rows_by_key(self._base, [change.run.job for change in changes])
         changes[:] = [
-            change._replace(said=row.run)
+            change._replace(run=row.run)
             for change, row in zip(changes, rows, strict=True)
             if row is not None and row.number == change.number
         ]

@@ -33,7 +33,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from finality.core.errors import DependencyError, IntegrityFault, Retry
-from finality.core.interfaces import Log, StepHook, log_of
+from finality.core.interfaces import Log, StepHook
 from finality.core.log.accept_input import Home
 from finality.core.log.partition_copy import LogTail, carried
 from finality.core.names import Names
@@ -176,14 +176,14 @@ class Seeder:
         genesis: bytes,
         open_state: OpenState,
         probe: StepHook,
-        log: Log | Callable[[str], None],
+        log: Log,
     ) -> None:
         self._source = source
         self._target = target
         self._genesis = genesis
         self._open_state = open_state
         self._probe = probe
-        self._log = log_of(log)
+        self._log = log
 
     def begin(self, partitions: Iterable[int]) -> None:
         """Seed, one at a time, the partitions that ordinary replication cannot start.

@@ -6,10 +6,10 @@ agrees with the log. It then logs one line, and keeps the details for status rep
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import NamedTuple
 
-from finality.core.interfaces import Log, log_of
+from finality.core.interfaces import Log
 from finality.core.plurals import counted
 from finality.core.quorum.check_saved_state import REASONS
 from finality.core.quorum.replica import Replica
@@ -42,10 +42,10 @@ class CatchUp(NamedTuple):
 class CatchUps:
     """Tracks the recovery of all partitions. `began_at` is in monotonic ns, and `rows` lists the recovered ones."""
 
-    def __init__(self, began_at: int, origins: Mapping[int, ReplicaStart], log: Log | Callable[[str], None]) -> None:
+    def __init__(self, began_at: int, origins: Mapping[int, ReplicaStart], log: Log) -> None:
         self._began_at = began_at
         self._missing = dict(origins)
-        self._log = log_of(log)
+        self._log = log
         self.rows: list[CatchUp] = []
 
     def look(self, replica: Replica, feeds: tuple[Liveness, Liveness], now: int) -> None:

@@ -15,10 +15,10 @@ from finality.api.access.session_routes import session_routes
 from finality.api.http.error_responses import PROBLEM
 from finality.api.intake.kafka_producer import Outbox
 from finality.api.intake.routes import intake_routes
-from finality.api.routes.alerts import alert_routes
 from finality.core.names import Names
 from finality.settings import Context
 from finality.sources.registry import SOURCES
+from support.api.alert_routes import alert_routes
 from support.api.api_case import CONTRACT, ApiCase
 from support.api.gate_case import GateCase
 
@@ -36,7 +36,7 @@ def client(tmp_path_factory: pytest.TempPathFactory) -> Iterator[TestClient[Any]
         session_routes(gate.gate),
         issuer_routes(gate.gate, None),
         intake_routes(Context(sites={}), gate.gate, Outbox({}, Names(), lambda: "")),
-        alert_routes(gate.gate, gate.gate.noted.listing, gate.gate),
+        alert_routes(gate.gate, gate.gate.notes),
     ]
     case = ApiCase(tmp_path_factory.mktemp("index"), (), more=more)
     with case.client() as found:

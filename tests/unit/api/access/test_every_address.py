@@ -15,13 +15,13 @@ from finality.api.access.tokens import Made
 from finality.api.http.error_responses import PROBLEM
 from finality.api.intake.kafka_producer import Outbox
 from finality.api.intake.routes import intake_routes
-from finality.api.routes.alerts import alert_routes
 from finality.core.names import Names
 from finality.core.notes import note_key
 from finality.features.alerts.alert_state import ALERT, StoredAlert
 from finality.features.alerts.silences import SILENCE, Silence
 from finality.settings import Context
 from support.api.alert_case import HOUR, problem
+from support.api.alert_routes import alert_routes
 from support.api.api_case import CONTRACT, ApiCase, model_events
 from support.api.gate_case import GateCase
 
@@ -82,7 +82,7 @@ def door(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Door]:
     for routes in (
         session_routes(gate.gate),
         intake_routes(Context(sites={}), gate.gate, outbox),
-        alert_routes(gate.gate, gate.gate.noted.listing, gate.gate),
+        alert_routes(gate.gate, gate.gate.notes),
     ):
         case.app.register(routes)
     with case.client() as client:

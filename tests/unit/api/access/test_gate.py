@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Iterator
+from typing import get_args
 
 import pytest
 
 from finality.api.access.authenticator import COOKIE
-from finality.api.access.tokens import GRADES, Grade
+from finality.api.access.tokens import Grade
 from finality.api.caller_identity import EVERYBODY, Principal
 from finality.core.errors import DependencyError
 from support.api.gate_case import DAY_NS, GateCase
@@ -27,7 +28,7 @@ def bearer(text: str) -> dict[str, str]:
     return {**AT_HOME, "authorization": f"Bearer {text}"}
 
 
-@pytest.mark.parametrize("role", GRADES)
+@pytest.mark.parametrize("role", get_args(Grade))
 def test_token_grants_its_role_and_tenants_until_it_is_removed(case: GateCase, role: Grade) -> None:
     made = case.add(role)
     found = case.gate.principal(bearer(made.text), {})

@@ -11,10 +11,10 @@ import msgspec
 import pytest
 from litestar.testing import TestClient
 
-from finality.api.routes.alerts import alert_routes
 from finality.features.alerts.alert_state import ALERT, StoredAlert
 from finality.features.alerts.silences import SILENCE, Silence
 from support.api.alert_case import HOUR, problem
+from support.api.alert_routes import alert_routes
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase
 
@@ -43,7 +43,7 @@ class Desk(NamedTuple):
 def desk(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Desk]:
     gate = GateCase()
     gate.now = time.time_ns()
-    routes = alert_routes(gate.gate, gate.gate.noted.listing, gate.gate)
+    routes = alert_routes(gate.gate, gate.gate.notes)
     with closing(ApiCase(tmp_path_factory.mktemp("desk"), (), more=[routes])) as case, case.client() as client:
         yield Desk(gate, client)
 

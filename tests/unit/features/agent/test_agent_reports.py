@@ -60,7 +60,7 @@ def test_a_summary_after_the_end_decides_the_outcome_and_changes_nothing_else(si
     answer = report(site, number=5, metrics={"usage_write_errors": "0"})
     assert answer == {"key": JOB, "has_ended": True, "policy": {"cpu_percent": 50, "hang_seconds": 60}}
     site.tick(31)
-    said = site.jobs.job(JOB).said
+    said = site.jobs.job(JOB).run
     assert said.kind == "outcome"
     assert said.outcome == "SATISFIED"
     assert said.phase == "SUCCEEDED"
@@ -75,7 +75,7 @@ def test_the_newest_summary_counts_but_no_zero_hides_a_fault(site):
     for number, cpu, errors in ((2, "2", "7"), (3, "3", "0"), (1, "1", "0")):
         report(site, number=number, metrics={"usage_cpu_seconds": cpu, "usage_write_errors": errors})
     run(site, "SUCCEEDED")
-    said = site.jobs.job(JOB).said
+    said = site.jobs.job(JOB).run
     assert said.outcome == "VIOLATED"
     assert said.metrics == {"usage_cpu_seconds": "3", "usage_write_errors": "7"}
 
@@ -83,10 +83,10 @@ def test_the_newest_summary_counts_but_no_zero_hides_a_fault(site):
 def test_a_summary_after_the_outcome_amends_it(site):
     site.apply("etl", targetState=BOUND)
     run(site, "SUCCEEDED")
-    assert site.jobs.job(JOB).said.outcome == "UNPROVEN"
+    assert site.jobs.job(JOB).run.outcome == "UNPROVEN"
     report(site, number=1, metrics={"usage_write_errors": "0"})
-    assert site.jobs.job(JOB).said.kind == "amendment"
-    assert site.jobs.job(JOB).said.outcome == "SATISFIED"
+    assert site.jobs.job(JOB).run.kind == "amendment"
+    assert site.jobs.job(JOB).run.outcome == "SATISFIED"
 
 
 def test_a_summary_does_not_open_a_job_that_the_fold_has_forgotten(tmp_path):
@@ -241,6 +241,6 @@ def test_the_summaries_of_several_pods_are_combined_in_any_order(site):
         metrics = {"usage_peak_memory_bytes": peak, "usage_cpu_seconds": cpu}
         report(site, {**POD, "id": pod}, number=number, metrics=metrics)
     run(site, "SUCCEEDED")
-    said = site.jobs.job(JOB).said
+    said = site.jobs.job(JOB).run
     assert said.outcome == "VIOLATED"
     assert said.metrics == {"usage_peak_memory_bytes": "8000", "usage_cpu_seconds": "7.5"}

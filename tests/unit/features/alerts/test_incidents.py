@@ -33,7 +33,7 @@ def receipt(site, run):
     row = site.jobs.job(run.job)
     notes = site.case.kept.notes
     MISSES_OF_JOB.attach(notes)
-    found = notifications_of(row.said, 0, position_of(row.epoch, row.number), notes, "1h", site.case.wall_ns())
+    found = notifications_of(row.run, 0, position_of(row.epoch, row.number), notes, "1h", site.case.wall_ns())
     return found.notifications[0]
 
 

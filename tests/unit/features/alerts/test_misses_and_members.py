@@ -145,7 +145,7 @@ def test_a_marked_job_alerts_unless_it_counts_as_an_attempt(watched):
         site.end(started, phase, repairs=order)
         site.end(started, phase)
     assert site.sent() == ["VIOLATED"]
-    listed = {row.said.job: row.said.outcome for row in site.jobs.page(JobQuery(), 9)[0]}
+    listed = {row.run.job: row.run.outcome for row in site.jobs.page(JobQuery(), 9)[0]}
     assert listed == {original.job: "SATISFIED", second["job"]: "VIOLATED"}
 
 

@@ -326,7 +326,7 @@ def test_an_index_that_was_filled_backwards_gives_the_same_report(index, tmp_pat
     with closing(IndexWriter(open_tables(backwards.path, "h"))) as writer:
         writer.write([latest], {}, past=[latest])
         for change in older:
-            writer.write([], {}, earlier=[change.said], past=[change])
+            writer.write([], {}, earlier=[change.run], past=[change])
     assert backwards.row() == index.add(*entries).row()
     assert backwards.row().first_outcomes == {"EXPIRED": 1}
 

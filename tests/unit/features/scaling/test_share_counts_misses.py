@@ -4,7 +4,6 @@ import json
 
 import pytest
 
-from finality.core.results.success_rate import verdict_of
 from finality.index.changes_from_entries import ended_of
 from finality.index.run_merging import decode_run
 
@@ -18,7 +17,7 @@ from finality.index.run_merging import decode_run
         ("CANCELLED", ["CUT_SHORT"], (0, 1)),
     ],
 )
-def test_the_index_and_the_released_function_count_a_run_that_was_cut_short(outcome, marks, counted):
+def test_the_index_counts_a_run_that_was_cut_short(outcome, marks, counted):
     entry = {"kind": "outcome", "job": "t/s/i/run/1", "contract": ["nightly", "1"], "time": "1"}
     found = ended_of(decode_run(json.dumps(entry | {"outcome": outcome, "marks": marks}).encode()))
-    assert (found and found[1]) == verdict_of(outcome, "nightly", marks) == counted
+    assert (found and found[1]) == counted

@@ -51,7 +51,7 @@ def deliver(site, first, later, restart=""):
         site.restart_schedules(rereads=True)
     site.wait(MINUTE)
     return [
-        int(site.jobs.job(job).said.slot)
+        int(site.jobs.job(job).run.slot)
         for job, row in site.latest_entries.items()
         if row.get("reason") == "NEVER_BEGAN"
     ]

@@ -23,7 +23,7 @@ def editor(site):
 
 def missed_minutes(site):
     slots = (
-        int(site.jobs.job(job).said.slot)
+        int(site.jobs.job(job).run.slot)
         for job, row in site.latest_entries.items()
         if row.get("reason") == "NEVER_BEGAN"
     )

@@ -9,13 +9,14 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from finality.core.errors import Retry
-from finality.core.interfaces import LineLog, RawRecord, SourcePartition
+from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.records import Record
 from finality.features.topics.clusters import is_allowed
 from finality.features.topics.mapper import Mapper
 from finality.features.topics.reader import MappingReader
 from finality.features.topics.source_versions import Catalog, Version
 from finality.options import TopicOptions
+from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import Context, Site
 from support.contract_documents import DETERMINISTIC
 
@@ -134,9 +135,7 @@ class Topic:
 def reading():
     topic = Topic()
     mapper = Mapper(CONTEXT, lambda: 3)
-    return topic, MappingReader(
-        CONTEXT, "primary", topic, topic, mapper, lambda: ["jobs", "x"], Counter(), LineLog(print)
-    )
+    return topic, MappingReader(CONTEXT, "primary", topic, topic, mapper, lambda: ["jobs", "x"], Counter(), SERVICE_LOG)
 
 
 def kinds(reader):

@@ -13,12 +13,12 @@ from finality.api.caller_identity import Principal
 from finality.api.operations import dead_letters
 from finality.api.operations.caller import Caller
 from finality.core.errors import UsageError
-from finality.core.interfaces import LineLog
 from finality.core.notes import Notes
 from finality.features.topics import apply, catalog_follower
 from finality.features.topics.mapper import Mapper
 from finality.features.topics.reader import MappingReader
 from finality.features.topics.source_versions import VERSIONS, Applied, Catalog
+from finality.runtime.service_log import SERVICE_LOG
 from unit.features.topics.test_source_versions import CONTEXT, PLACE, Topic, version
 
 
@@ -31,7 +31,7 @@ def with_pattern(order, start, pattern, tenant="red"):
 
 def tenants_read(topic, followed):
     mapper = Mapper(CONTEXT, lambda: 3)
-    reader = MappingReader(CONTEXT, "primary", topic, followed, mapper, lambda: ["jobs"], Counter(), LineLog(print))
+    reader = MappingReader(CONTEXT, "primary", topic, followed, mapper, lambda: ["jobs"], Counter(), SERVICE_LOG)
     return [reader.map(raw).events[0].job.split("/")[0] for raw in reader.poll(10, 0)]
 
 

@@ -20,7 +20,7 @@ def jobs(tmp_path):
 
 
 def ask(case, jobs, ident, number=0):
-    key = jobs.page(JobQuery(), 2)[0][number].said.job
+    key = jobs.page(JobQuery(), 2)[0][number].run.job
     request = Done(key, "rerun", 1, "awaiting approval", case.now, approval=Approval(case.now + 10 * MINUTE))
     ORDERS.put(case.kept.notes, ident, request, case.wall_ns())
 

@@ -1,8 +1,8 @@
-"""`Given` of earlier releases: a backend whose stores call the functions that a program passes in."""
+"""A backend of the API whose stores call the functions that a test passes in."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from msgspec.structs import replace
@@ -68,8 +68,6 @@ class _Parts(NamedTuple):
 class Given(ServedBackend):
     """A backend built from the callbacks in `_Parts`, which are also its attributes. It never opens a site."""
 
-    _fields = _Parts._fields
-
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         parts = _Parts(*args, **kwargs)
         self._parts = parts
@@ -82,12 +80,6 @@ class Given(ServedBackend):
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._parts, name)
-
-    def __iter__(self) -> Iterator[Any]:
-        return iter(self._parts)
-
-    def _replace(self, **changes: Any) -> Given:
-        return Given(*self._parts._replace(**changes))
 
     def opened(self) -> OpenSite:
         """Raise `UsageError`, because this backend has no site to open."""
@@ -121,10 +113,6 @@ class _Contracts(ContractStore):
     def __init__(self, parts: _Parts) -> None:
         super().__init__(read_only)
         self._parts = parts
-
-    def __call__(self) -> list[Applied]:
-        """Return the applied contracts. In earlier releases, `Given.contracts` was a function."""
-        return self._parts.contracts()
 
     def applied(self, freshness: Freshness = Freshness.RECENT, timeout_s: float = TIMEOUT_S) -> list[Applied]:
         return self._parts.contracts()

@@ -1,8 +1,7 @@
 """Compares a replicated `input` or `log` partition with its source, record by record.
 
 Every record accepted at the source must be accepted at the target in the same order, with the same key, value, headers
-and timestamp. Only the copy header may differ. If a copy ends early, its unaccepted records explain why. Duplicates are
-harmless, but are reported too.
+and timestamp. Only the copy header may differ. Duplicates are harmless, but are reported too.
 """
 
 from __future__ import annotations
@@ -11,39 +10,9 @@ from collections.abc import Hashable, Iterable
 from typing import NamedTuple
 
 from finality.core.log.partition_copy import Tail, carried
-from finality.core.records import COPY, Record, decode_copy
+from finality.core.records import Record
+from finality.verify.copy_end import CopyEnd
 from finality.verify.findings import CheckFailure, compare_sequences
-
-
-class CopyEnd:
-    """Tracks a copy's unaccepted records to explain why it ends early. `twice` lists the duplicated positions."""
-
-    def __init__(self) -> None:
-        self.twice: list[int] = []
-        self._damaged: set[int] = set()
-        self._early: set[int] = set()
-
-    def refused(self, record: Record, place: int) -> None:
-        """Record an unaccepted record. `place` is the position of the last accepted one."""
-        mark = decode_copy(dict(record.headers).get(COPY))
-        if mark is None:
-            return
-        if mark.position <= place:
-            self.twice.append(mark.position)
-        elif mark.position == place + 1:
-            self._damaged.add(mark.position)
-        else:
-            self._early.add(mark.position)
-
-    def why(self, place: int) -> str:
-        """Return why no record after `place` is accepted: FLIPPED, SWAPPED, LOST, or "" if there is no
-        further record.
-        """
-        if place + 1 in self._damaged:
-            return "FLIPPED"
-        if place + 1 in self._early:
-            return "SWAPPED"
-        return "LOST" if self._early else ""
 
 
 class CopyReport(NamedTuple):
