@@ -25,7 +25,7 @@ MORE = """
 kafka = {{"bootstrap.servers" = "{kafka}"}}
 redis = {{url = "{redis}"}}
 [fleets.trainers]
-most = 5
+max_workers = 5
 contracts = ["nightly-models"]
 """
 

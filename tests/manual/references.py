@@ -21,7 +21,7 @@ from finality.core.metrics import METRIC_DEFINITIONS, MetricDefinition
 from manual.generated.chart_values import CHART_PAGE, chart_page
 from manual.generated.markdown import escaped, page, paragraphs, table, wrapped
 from manual.generated.routes import ROUTES_PAGE, routes_page
-from manual.generated.settings import COMPATIBILITY_PAGE, CONFIGURATION_PAGE, with_defaults, with_old_names
+from manual.generated.settings import CONFIGURATION_PAGE, with_defaults
 
 ROOT = Path(__file__).resolve().parents[2]
 CLI_FOLDER = ROOT / "docs/reference/cli"
@@ -64,7 +64,6 @@ def pages() -> dict[Path, str]:
         ROUTES_PAGE: routes_page(),
         CHART_PAGE: chart_page(),
         CONFIGURATION_PAGE: with_defaults(CONFIGURATION_PAGE.read_text("utf-8")),
-        COMPATIBILITY_PAGE: with_old_names(COMPATIBILITY_PAGE.read_text("utf-8")),
     }
     for name, command in _children(root):
         path = f"finality {name}"

@@ -20,7 +20,7 @@ def check_audience(target: Target, tenant: str, **change: Any) -> None:
 
     If the change causes the warning, ask a user at a terminal, and raise `Failed` if they decline.
     """
-    with suppress(NotFound):  # The change itself reports an unknown name, and an older API lacks this operation.
+    with suppress(NotFound):  # The change itself reports an unknown name.
         found = target.run(operations.check_audience, tenant, **change)
         warn(found)
         if found.is_caused_by_change and sys.stdin.isatty() and not typer.confirm("Continue?", err=True):

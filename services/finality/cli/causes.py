@@ -26,7 +26,7 @@ _BAR = 10  # characters
 _COLUMNS = ("cause", "share of misses", "missed", "miss rate", "without it", "risk ratio", "began (UTC)")
 
 
-@with_target(had_api=True)
+@with_target()
 def causes(
     target: Target,
     files: Files = None,

@@ -34,7 +34,7 @@ from finality.sources.lookalike_names import lookalike_series
 _NAMED = 10  # skipped series for each reason
 
 
-@with_target(had_api=True)
+@with_target()
 def suggest(
     target: Target,
     files: Annotated[

@@ -23,7 +23,7 @@ from finality.features.causes.run_timestamps import span_text
 _WIDTH = 24  # characters of the chart
 
 
-@with_target(had_api=True)
+@with_target()
 def explain(
     target: Target,
     key: Annotated[str, typer.Argument(help="Job key: tenant/source/instance/kind/id.")],

@@ -18,12 +18,10 @@ from finality.core.contracts.contract import Contract, compile_contract
 from finality.core.contracts.quantity import format_duration
 from finality.core.errors import FinalityError
 from finality.features.alerts.notification import moment
-from finality.features.contracts.documents import Comparison
 from finality.features.contracts.dry_run import OPEN
 from finality.features.rollouts.advance_or_roll_back import comparison, is_worse
 from finality.features.rollouts.documents import MAX_RUNS, BundleConsumer, Measurement, Rollout, RolloutStatus
 from finality.formats.document_files import read_files
-from finality.index.miss_definition import MISS_CAUSES
 
 app = typer.Typer(help="Roll out a changed contract step by step, or check a new release.", no_args_is_help=True)
 _Name = Annotated[str, typer.Argument(help="Name of the contract.")]
@@ -33,7 +31,7 @@ _SILENT_MS = 300_000
 
 
 @app.command()
-@with_target(site=False, had_api=True)
+@with_target(site=False)
 def start(
     target: Target,
     file: Annotated[Path, typer.Argument(help="A file with the new version of one contract.")],
@@ -51,17 +49,13 @@ def start(
 
     Example: finality rollouts start nightly.yaml --step-time 12h
     """
-    if target.api and target.has_site:  # Earlier releases used --api only for the backtest, with a reader's token.
-        site = Target(target.ctx)
-    else:
-        site = target
     options = operations.RolloutOptions(steps, step_runs, step_time, tolerance)
     (document,) = read_files([file], "a contract file")
-    planned = site.run(operations.start_rollout, document, options, dry_run=history != "none")
+    planned = target.run(operations.start_rollout, document, options, dry_run=history != "none")
     show_notes(planned.warnings)
     if history != "none":
         _backtest(target, [compile_contract(text.encode()) for text in planned.documents], history, tolerance)
-        planned = site.run(operations.start_rollout, document, options)
+        planned = target.run(operations.start_rollout, document, options)
     title = f"{planned.tenant}/{planned.name}"
     typer.echo(f"{title}: version {planned.version} is rolling out to {planned.percent}% of new runs")
     note("follow it with 'finality rollouts status'")
@@ -127,8 +121,8 @@ def _backtest(target: Target, versions: Sequence[Contract], history: str, points
     stable, new = (preview_history(target, [one], history)[0] for one in versions)
     counts = [one.comparison.after for one in (stable, new)]
     runs = max(sum(count for outcome, count in after.items() if outcome != OPEN) for after in counts)
-    stable_missed = _missed(stable.comparison)
-    new_missed = _missed(new.comparison)
+    stable_missed = stable.comparison.missed
+    new_missed = new.comparison.missed
     runs = max(runs, stable_missed, new_missed)
     typer.echo(
         f"backtest: {comparison(stable_missed, new_missed, runs) if runs else 'no run has ended in this period'}"
@@ -145,11 +139,6 @@ def _backtest(target: Target, versions: Sequence[Contract], history: str, points
             f"the rollout was not started, because the new version misses more by over {points:g} points; correct it, "
             "raise --tolerance if it is meant to be stricter, or skip the backtest with --history none"
         )
-
-
-def _missed(found: Comparison) -> int:
-    """Return the number of misses. An older API does not report it, so it is then derived from the outcome counts."""
-    return sum(found.after.get(outcome, 0) for outcome in MISS_CAUSES) if found.missed is None else found.missed
 
 
 def _show_status(status: RolloutStatus, now_ms: int) -> None:

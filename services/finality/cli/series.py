@@ -41,7 +41,7 @@ _Others = Annotated[list[str], typer.Option("--with", help="Name of the other te
 
 
 @app.command("list")
-@with_target(had_api=True)
+@with_target()
 def list_series(
     target: Target,
     text: Annotated[str, typer.Argument(help="Only series whose name contains this text.")] = "",

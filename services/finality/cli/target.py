@@ -41,9 +41,7 @@ _OPTIONS: dict[str, tuple[Any, Any]] = {
 
 @dataclass(frozen=True)
 class RoutedOperation(Generic[_P, _R]):
-    """An operation that the API serves at a dedicated route instead of a generic one, so it also works with
-    older APIs.
-    """
+    """An operation that the API serves at a dedicated route instead of a generic one."""
 
     implementation: str  # This is `MODULE:NAME`.
     send: Callable[Concatenate[Finality, _P], _R]
@@ -138,11 +136,10 @@ class Target:
             raise UsageError(f"--token-file {self.token_file} cannot be read: {error.strerror}") from None
 
 
-def with_target(*, site: bool = True, had_api: bool = False) -> Callable[[_Command], _Command]:
+def with_target(*, site: bool = True) -> Callable[[_Command], _Command]:
     """Give a command the options --api, --token-file and --site, and pass it a `Target` as its first argument.
 
-    A rejected token exits with 2, because 1 would tell a script that `diff` has found changes. A command that `had_api`
-    in an earlier release keeps exiting with 1 for that if --api is given.
+    A rejected token exits with 2, because 1 would tell a script that `diff` has found changes.
     """
     options = {name: row for name, row in _OPTIONS.items() if site or name != "site"}
 
@@ -155,7 +152,7 @@ def with_target(*, site: bool = True, had_api: bool = False) -> Callable[[_Comma
             except FinalityError as error:
                 show_notes(getattr(error, "__notes__", ()))
                 if isinstance(error, Refused | Unavailable):
-                    raise _command_error(error, 1 if had_api and target.api else 2) from error
+                    raise _command_error(error) from error
                 raise
 
         first, *own = inspect.signature(function, eval_str=True).parameters.values()
@@ -173,14 +170,14 @@ def with_target(*, site: bool = True, had_api: bool = False) -> Callable[[_Comma
     return decorate
 
 
-def _command_error(error: Refused | Unavailable, otherwise: int) -> FinalityError:
+def _command_error(error: Refused | Unavailable) -> FinalityError:
     """Convert an API error to one with the message and exit code that the command would have with direct
     Kafka access.
     """
     text = str(error)
     code = error.exit_code
     if isinstance(error, Refused):
-        code = error.command_exit_code or (UsageError.exit_code if error.status in (400, 404) else otherwise)
+        code = error.command_exit_code or UsageError.exit_code
         if error.status == 401:
             text = "authentication is required; set FINALITY_TOKEN or --token-file to a valid token (HTTP 401)"
         elif error.status in (400, 404, 409):

@@ -216,19 +216,19 @@ class Operations(ABC):
     ) -> Document:
         """Expect no runs of a series for a duration such as 3d. With `every`, such as `Sat 22:00`, it repeats."""
         fields = {"name": name, "duration": duration, "tenant": tenant, "reason": reason}
-        return self.call("/series/pause", fields | _given(every=every, zone=zone), Document)
+        return self.call("/series/pause", fields | {"every": every, "zone": zone}, Document)
 
     def resume_series(self, name: str, *, tenant: str = "", reason: str = "", repeating: bool = False) -> Document:
         """Resume a paused or retired series, or with `repeating` remove its repeating pause."""
         fields = {"name": name, "tenant": tenant, "reason": reason}
-        return self.call("/series/resume", fields | _given(repeating=repeating), Document)
+        return self.call("/series/resume", fields | {"repeating": repeating}, Document)
 
     def retire_series(
         self, name: str, reason: str, *, tenant: str = "", labels: Mapping[str, str] | None = None
     ) -> Document:
         """Close the alerts of a series, or of its member with these labels, and hide it until it runs again."""
         fields = {"name": name, "reason": reason, "tenant": tenant}
-        return self.call("/series/retire", fields | _given(labels=dict(labels or {})), Document)
+        return self.call("/series/retire", fields | {"labels": dict(labels or {})}, Document)
 
     def rename_series(
         self, name: str, new_name: str, *, tenant: str = "", reason: str = "", dry_run: bool = False, undo: bool = False
@@ -365,8 +365,3 @@ class Operations(ABC):
     def test_receiver(self, name: str) -> ReceiverTestResult:
         """Send a test alert to a receiver, and resolve it."""
         return self.request("POST", "/receivers/test", ReceiverTestResult, {"receiver": name}, _TEST_S)
-
-
-def _given(**fields: Any) -> Document:
-    """Return the fields that have a value. An older API rejects those that it does not know."""
-    return {name: value for name, value in fields.items() if value}

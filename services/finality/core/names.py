@@ -93,17 +93,6 @@ class Names(NamedTuple):
         """The topic of this generation that keeps older states, from which `finality verify` recomputes."""
         return self.topic("snapshots")
 
-    @property
-    def optional(self) -> tuple[str, ...]:
-        """Topics that the first releases did not have. An upgraded site runs without them, or without permission for
-        them, until `finality setup apply` is run."""
-        return (
-            self.snapshots,
-            self.progress,
-            self.placement,
-            self.processes,
-        )
-
     def raw(self, source: str) -> str:
         """Topic that producers of `source` write to."""
         return f"{self.namespace}.raw.{source}"

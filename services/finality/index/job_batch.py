@@ -11,7 +11,6 @@ from finality.index.attempt_timers import drop_timer
 from finality.index.database import Database, Texts
 from finality.index.filter_groups import KIND, Kind
 from finality.index.job_counts import Tallied, Tallies
-from finality.index.job_query import MISS
 from finality.index.judge_jobs import delete_verdicts, judge_jobs
 from finality.index.packed_entries import intact, unpack
 from finality.index.past_entries import period_time, write_past
@@ -22,10 +21,10 @@ from finality.index.runs import StoredRun
 from finality.index.search_text import searchable, shares_texts
 from finality.index.series_table import refresh_series
 from finality.index.stored_aliases import aliases_in
-from finality.index.timeline.adapter.executions import ContractOf, attempt_of
+from finality.index.timeline.adapter.executions import ContractOf
 
 _Key = TypeVar("_Key", bound=tuple[Any, ...])
-_JOB = ("kind", "place", "ended", "at", "state", "took", "series", "tags", "text", "member", "missed", "counted")
+_JOB = ("kind", "place", "ended", "at", "state", "took", "series", "tags", "text", "member", "counted")
 _INSERT = f"insert into jobs ({', '.join(_JOB)}, id, key) values (?, ?{', ?' * len(_JOB)})"
 _UPDATE = f"update jobs set {', '.join(f'{name} = ?' for name in _JOB)} where id = ?"
 
@@ -229,8 +228,7 @@ def _columns(
     ended = run.ended
     counted = period_time(run)
     member = run.member_key if series else ""
-    missed = attempt_of(run).at if kind.flags & MISS else None
-    values = (kind_id, place, ended, at, run.state, run.took, series, texts.tags, texts.text, member, missed, counted)
+    values = (kind_id, place, ended, at, run.state, run.took, series, texts.tags, texts.text, member, counted)
     return (*values, job.id), _Stored(texts, member, Tallied(kind, kind_id, ended, counted, series))
 
 

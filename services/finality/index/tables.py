@@ -107,7 +107,7 @@ create table series (
 create index series_by_contract on series (tenant, contract);
 create virtual table tags using fts5 (tokens, content = '', detail = none, columnsize = 0);
 """
-# `missed` is null unless the job is a miss. Only earlier releases read it.
+# `missed` is unused. It belongs to form 6, whose writer in release 1.3 fills it.
 _COLUMNS_4 = """
 alter table kinds rename owing to flags;
 alter table jobs add member text not null default '';
@@ -116,7 +116,6 @@ alter table series add members integer not null default 1;
 """
 _TABLES_4 = """
 create index jobs_by_member on jobs (series, member, at, place) where series is not null;
-create index jobs_by_miss on jobs (series, member, missed, place) where missed is not null;
 create table reruns (key text primary key, original integer not null) without rowid;
 create index reruns_by_original on reruns (original);
 create table members (
@@ -257,7 +256,6 @@ def _add_members(connection: sqlite3.Connection) -> None:
     _run(connection, _COLUMNS_4)
     connection.execute(f"update kinds set flags = {MISS} where outcome not in ('', 'SATISFIED', 'CANCELLED')")
     connection.execute("update jobs set member = member_of(key) where series is not null")
-    connection.execute(f"update jobs set missed = at where kind in (select id from kinds where flags & {MISS})")
     _run(connection, _TABLES_4)
     connection.execute("update facts set text = '4' where name = 'form'")
     connection.execute("commit")

@@ -58,7 +58,8 @@ _MARK = (
 _JUDGED = "insert into facts values (?, ?) on conflict (name) do update set text = excluded.text"
 _SECOND = "second = ? and tenant = ? and source = ? and contract = ?"
 _NOT_PLAIN = (
-    "select key from entries cross join jobs using (id) where partition = ? and (missed is not null or irregular = 1 "
+    "select key from entries cross join jobs using (id) where partition = ? "
+    f"and (kind in (select id from kinds where flags & {MISS} != 0) or irregular = 1 "
     f"or state not in ('succeeded', 'running', 'cancelled') or not {IS_PLAIN}) order by number"
 )
 _KEPT_ENTRIES = (

@@ -7,7 +7,7 @@ failure later.
 from __future__ import annotations
 
 from finality.kafka.setup.create_topics import KafkaSite, require_sizes
-from finality.kafka.setup.permissions import missing_rights, refuse_missing, required_rights
+from finality.kafka.setup.permissions import missing_rights, refuse_missing, rights_of
 from finality.runtime.service_log import SERVICE_LOG
 from finality.site.check_servers import told_limits
 from finality.site.open_site import OpenSite
@@ -29,7 +29,7 @@ def require_start(site: OpenSite, service: str) -> None:
     `service` is a name from the list of required permissions. A permission that is needed only after a failover causes
     a warning instead.
     """
-    missing = missing_rights(site.kafka, required_rights(service, site.names))
+    missing = missing_rights(site.kafka, rights_of(service, site.names))
     later = {(site.names.topic(kind), operation) for kind, operation in _FOR_TAKEOVERS.get(service, ())}
     to_lead = [right for right in missing if (right.name, right.operation) in later]
     refuse_missing(site.kafka, [right for right in missing if right not in to_lead])

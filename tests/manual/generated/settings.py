@@ -12,15 +12,11 @@ from typing import Any
 import msgspec
 
 from finality.settings import Context
-from finality.settings.aliases import ACTION_ALIASES, FLEET_ALIASES
-from manual.generated.markdown import COMMAND, table
 from support.tree import ROOT
 
 CONFIGURATION_PAGE = ROOT / "docs/reference/CONFIGURATION.md"
-COMPATIBILITY_PAGE = ROOT / "docs/reference/COMPATIBILITY.md"
 
 _NOT_IN_THE_FILE = {"path"}
-_CURRENT_NAMES = {field: alias for alias, field in {**ACTION_ALIASES, **FLEET_ALIASES}.items()}
 _TABLES_OF_TABLES = (
     "sites",
     "sources",
@@ -33,13 +29,12 @@ _TABLES_OF_TABLES = (
     "plugins",
 )
 _ROW = re.compile(r"^\| `([\w.]+ = .+?)` \| .*? \| ", re.M)
-_OLD_NAMES_MARKER = f"<!-- The next table is generated. Do not edit; run {COMMAND} -->\n\n"
 
 
 def defaults(struct: Any = Context, prefix: str = "") -> Iterator[tuple[str, str]]:
     """Every setting of the loader and its default as people read it; a site is called SITE, and so on."""
     for field in msgspec.structs.fields(struct):
-        name = prefix + _CURRENT_NAMES.get(field.encode_name, field.encode_name)
+        name = prefix + field.encode_name
         item_type = getattr(field.type, "__args__", (None,))[-1]
         if _is_table(item_type):
             yield from defaults(item_type, f"{name}.{_placeholder(name)}.")
@@ -88,15 +83,3 @@ def with_defaults(text: str) -> str:
         return f"| `{match[1]}` | {known[name]} | "
 
     return _ROW.sub(row, text)
-
-
-def with_old_names(text: str) -> str:
-    """The compatibility page with the loader's table of old names."""
-    before, after = text.split(_OLD_NAMES_MARKER)
-    rows = [
-        (f"`{table_name}`", f"`{old}`", f"`{current}`")
-        for table_name, aliases in (("actions", ACTION_ALIASES), ("fleets.NAME", FLEET_ALIASES))
-        for current, old in aliases.items()
-    ]
-    old_names = table(("Table", "Old name", "Current name"), rows)
-    return before + _OLD_NAMES_MARKER + old_names + "\n" + re.sub(r"\A(\|.*\n)*", "", after)

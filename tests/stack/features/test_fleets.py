@@ -21,20 +21,20 @@ from support.waiting import until
 
 FLEETS = """
 [fleets.far]
-most = 5
+max_workers = 5
 contracts = ["default"]
 [fleets.advised]
-most = 2
+max_workers = 2
 advise = true
 command = ["{python}", "-c", "open('began', 'w')"]
 contracts = ["default"]
 [fleets.own]
 service = "ingest"
 records = 10
-least = 2
-most = 4
+min_workers = 2
+max_workers = 4
 [fleets.near]
-most = 3
+max_workers = 3
 command = ["{python}", "-c", "import time; time.sleep(600)"]
 contracts = ["default"]
 """

@@ -117,7 +117,7 @@ def simulate_day(day: Day, rule: Rule, slack: int) -> Result:
 
 def by_contracts() -> Rule:
     """Finality's scaling rule with its default settings."""
-    governor = Governor(Limits(most=MAX_WORKERS, comes_s=STARTUP_S), 1)
+    governor = Governor(Limits(max_workers=MAX_WORKERS, startup_time_s=STARTUP_S), 1)
 
     def rule(now: FleetSnapshot) -> int | None:
         seen = Seen(now.busy, now.waiting, Achieved(now.met, now.missed), now.observed, 0.3)

@@ -12,6 +12,13 @@ from finality.core.errors import FinalityError
 from finality.settings import CURRENT
 from support.api.served_api import FixedResponseServer
 
+CONTRACT = """
+apiVersion: finality.dev/v1alpha1
+kind: StatefulJob
+metadata: {name: nightly}
+spec: {selector: {source: exec}}
+"""
+
 
 @pytest.fixture(autouse=True)
 def empty_folder(tmp_path, monkeypatch):
@@ -62,9 +69,24 @@ def test_an_error_has_its_exit_code_and_stays_text(status, fields, code, text):
     assert text in output, output
 
 
-def test_report_with_api_option_keeps_its_released_exit_code():
+@pytest.mark.parametrize(
+    "line",
+    [
+        "series list",
+        "jobs explain default/exec/default/run/1",
+        "causes",
+        "report",
+        "contracts dry-run contract.yaml --history 7d",
+        "contracts suggest --history 7d",
+        "rollouts start contract.yaml",
+    ],
+)
+def test_a_rejected_token_exits_with_2(tmp_path, line):
+    (tmp_path / "contract.yaml").write_text(CONTRACT)
     with problem(401) as api:
-        assert [run(f"report --api {api.url}")[0], run("report", FINALITY_URL=api.url)[0]] == [1, 2]
+        code, output = run(f"{line} --api {api.url}")
+    assert code == 2, output
+    assert "set FINALITY_TOKEN" in output, output
 
 
 def test_a_query_moves_to_the_next_site_but_a_change_is_not_repeated():

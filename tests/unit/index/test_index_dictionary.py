@@ -5,11 +5,10 @@ import sqlite3
 import tarfile
 from base64 import b64decode
 from contextlib import closing
-from types import SimpleNamespace
 
 import pytest
 
-from finality.index import compression_dictionary, packed_entries
+from finality.index import packed_entries
 from finality.index.job_query import JobQuery
 from finality.index.packed_entries import Packer
 from finality.index.read_index import IndexReader
@@ -76,21 +75,15 @@ def test_a_dictionary_has_no_text_of_a_single_run(tmp_path):
     assert b"secret" not in dictionary
 
 
-def test_an_index_of_form_5_stays_readable_for_the_previous_release_for_six_hours(tmp_path, monkeypatch):
-    clock = SimpleNamespace(monotonic=lambda: 0)
-    monkeypatch.setattr(compression_dictionary, "time", clock)
+def test_an_index_of_form_5_becomes_form_6_with_its_first_dictionary(tmp_path):
     with closing(open_tables(tmp_path / "i", "h")) as base:
         base.execute("update facts set text = '5' where name = 'form'")
     changes = changes_of(range(1_500))
-    with closing(IndexWriter(open_tables(tmp_path / "i", "h"))) as writer:
-        writer.write(changes[:100], {})
     base = open_tables(tmp_path / "i", "h")
     with closing(IndexWriter(base)) as writer:
-        writer.write(changes[100:1_200], {})
+        writer.write(changes[:100], {})
         assert facts_of(base)["form"] == "5"
-        assert dictionaries_in(base) == []
-        clock.monotonic = lambda: 6 * 3_600
-        writer.write(changes[1_200:], {})
+        writer.write(changes[100:], {})
         assert facts_of(base)["form"] == "6"
         assert len(dictionaries_in(base)) == 1
     assert entries_in(tmp_path / "i") == {change.entry for change in changes}
@@ -100,7 +93,6 @@ def test_an_index_of_form_5_stays_readable_for_the_previous_release_for_six_hour
 @pytest.mark.outside_data
 @pytest.mark.parametrize("release", ["5c6b0b2b", "53d7e4ed", "13ee16f7", "17e79ca2"])
 def test_the_index_of_a_release_keeps_its_runs(tmp_path, monkeypatch, outside_data, release):
-    monkeypatch.setattr(compression_dictionary, "_ROLLBACK_S", 0)
     sample = outside_data / "stored" / release
     with tarfile.open(sample / "stack.tgz") as archive:
         members = [member for member in archive if "finality.primary.sqlite" in member.name]

@@ -27,7 +27,7 @@ from support.api.written_runs import T0, downgrade_to_schema_4, index_runs, run_
 from support.command import faults_of
 
 BACK_TO_FORM_3 = """
-drop table members; drop table reruns; drop index jobs_by_member; drop index jobs_by_miss;
+drop table members; drop table reruns; drop index jobs_by_member;
 alter table jobs drop member; alter table jobs drop missed; alter table series drop members;
 alter table kinds rename flags to owing; update kinds set owing = 0;
 update jobs set state = 'failed' where state = 'cancelled'; update series set state = 'succeeded';

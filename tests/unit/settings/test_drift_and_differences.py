@@ -60,7 +60,7 @@ def load(tmp_path):
         ("url-secret", "other", "validator", "", ""),
         ("chat.example", "talk.example", "validator", "", "alerts"),
         ("acme", "globex", "validator", "", "alerts"),
-        ("max_workers = 5", "most = 6", "api fleet scaler", "", "fleets.etl"),
+        ("max_workers = 5", "max_workers = 6", "api fleet scaler", "", "fleets.etl"),
         ("plugin-secret", "other", "executor", "", ""),
         ('"target"', '"target"\nenabled = false', "executor", "", "plugins.target"),
         ("[fleets.etl]", "[tenants.acme]\nevents_per_second = 5\n[fleets.etl]", "", "events_per_second", "tenants"),

@@ -15,7 +15,7 @@ from finality.core.errors import UsageError
 from finality.core.names import Names
 from finality.kafka.client.connection import KafkaSettings, open_producer
 from finality.kafka.client.connection_check import greet
-from finality.kafka.setup.permissions import missing_rights, refuse_missing, required_rights
+from finality.kafka.setup.permissions import missing_rights, refuse_missing, rights_of
 from finality.outbound.proxy_and_tls import Route
 from finality.plugins.registry import require_free_names
 from finality.redis.redis_service import RedisService
@@ -112,7 +112,7 @@ def probe_servers(context: Context, site: str, keys: Collection[Key], components
     if f"sites.{site}.kafka" in places:
         settings = KafkaSettings.of(context.site(site).kafka)
         names = Names.of(context.namespace)
-        rights = [required_rights(part, names) for name in components for part in COMPONENTS[name].permissions]
+        rights = [rights_of(part, names) for name in components for part in COMPONENTS[name].permissions]
         # The names of the other topics depend on their generation. Components check those when they are built.
         wanted = {right for some in rights for right in some if right.name in (names.control, names.notes)}
         refuse_missing(settings, missing_rights(settings, wanted))

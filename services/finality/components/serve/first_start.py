@@ -23,7 +23,7 @@ from finality.kafka.client.read_to_end import describe, end_offsets
 from finality.kafka.notes_topic import SharedNotes
 from finality.kafka.setup import create_topics as admin
 from finality.kafka.setup.cluster_topics import create_missing
-from finality.kafka.setup.permissions import missing_rights, refuse_missing, required_rights
+from finality.kafka.setup.permissions import missing_rights, refuse_missing, rights_of
 from finality.kafka.setup.replication_factor import copies_of
 from finality.kafka.setup.topic_plan import topics
 from finality.kafka.setup.whole_namespace import topic_names
@@ -79,7 +79,7 @@ def end_anonymous_access(site: OpenSite) -> None:
 
 def require_permissions(site: OpenSite, sections: Iterable[str]) -> None:
     """Raise `UsageError` if the Kafka user lacks a permission from these sections of `kafka-rights.toml`."""
-    wanted = dict.fromkeys(right for section in sections for right in required_rights(section, site.names))
+    wanted = dict.fromkeys(right for section in sections for right in rights_of(section, site.names))
     refuse_missing(site.kafka, list(dict.fromkeys(missing_rights(site.kafka, wanted))))
 
 
@@ -89,7 +89,7 @@ def _has_records(settings: KafkaSettings, topic: str, there: set[str]) -> bool:
 
 def _missing(site: OpenSite, there: set[str]) -> list[str]:
     planned = [plan.name for plan in topics(site.names, site.genesis.partitions, 1)]
-    return [name for name in planned if name not in there and name not in site.names.optional]
+    return [name for name in planned if name not in there]
 
 
 def _lacks_genesis(site: OpenSite) -> bool:
@@ -138,9 +138,9 @@ def _set_up(context: Context, name: str, missing: list[str], partitions: int, lo
 
 
 def _create_sources(site: OpenSite, there: set[str]) -> None:
-    """Create the topics of added sources and of newer releases. Without permission, everything else still runs."""
+    """Create the topics of added sources. Without permission, everything else still runs."""
     sources = source_names(site.context)
-    wanted = {*map(site.names.raw, sources), *site.names.optional} - there
+    wanted = set(map(site.names.raw, sources)) - there
     if not wanted:
         return
     client = open_admin(site.kafka, "setup")

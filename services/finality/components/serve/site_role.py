@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import StrEnum
 from typing import NamedTuple
 
-from finality.core.errors import AccessDenied, FinalityError, UsageError
+from finality.core.errors import FinalityError, UsageError
 from finality.core.interfaces import ActiveSite
 from finality.core.log.accept_input import Home
 from finality.host.active_site import Epoch
@@ -67,10 +67,7 @@ def _named(site: OpenSite, epoch: Epoch) -> Role:
     In a switchover, the copier must keep running, because it delivers the entry that hands the log over.
     """
     role = Role(Kind.ACTIVE, site.home.generation, epoch.active.epoch)
-    try:
-        if role.epoch == 1 or _has_reached(site, epoch.active):
-            return role
-    except AccessDenied:  # Only an executor with the ACLs of an earlier release starts without this permission.
+    if role.epoch == 1 or _has_reached(site, epoch.active):
         return role
     before = takeover_of(site.genesis_value, epoch.commands, role.epoch).sides.old
     return role._replace(kind=Kind.TAKING_OVER, copies=None if epoch.is_forced else before)

@@ -127,7 +127,7 @@ class Executor:
         self._log = log
         self._hook = hook
         self._limits = limits
-        self._pool = pool or ThreadPoolExecutor(limits.at_once, "order")
+        self._pool = pool or ThreadPoolExecutor(limits.concurrency, "order")
         self._failed = SetAside("the action request", clock)
         self._tasks: dict[str, _Task] = {}
         self._read: dict[SourcePartition, int] = {}  # the offset after the last record read
@@ -271,7 +271,7 @@ class Executor:
     def _begin(self) -> None:
         """Start the action requests that are due, as far as the rate and concurrency limits allow."""
         now = self._clock.monotonic_ns()
-        free = self._limits.at_once - sum(task.running is not None for task in self._tasks.values())
+        free = self._limits.concurrency - sum(task.running is not None for task in self._tasks.values())
         chosen: list[tuple[_Task, Action]] = []
         asking: dict[str, Done] = {}
         for ident, task in list(self._tasks.items()):

@@ -30,10 +30,7 @@ class Approval(msgspec.Struct, frozen=True):
     second_person: bool = False
 
     def refusal(self, requested_by: str, second_person: bool) -> str:
-        """Return why this decision ends the request, or "".
-
-        The executor checks this too, because an older API does not compare the names.
-        """
+        """Return why this decision ends the request, or "". The executor checks this again before it acts."""
         if self.decision == "rejected":
             return f"{self.by} rejected it"
         is_own = second_person and _is_same_person(self.by, requested_by)

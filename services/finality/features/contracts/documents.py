@@ -56,7 +56,7 @@ class Comparison(msgspec.Struct, kw_only=True):
     no_longer_missed: int
     changed: int
     changes: list[ChangedRun]
-    missed: int | None = None
+    missed: int
 
 
 class Suggestion(msgspec.Struct, kw_only=True):

@@ -35,26 +35,26 @@ _LESS = 0.97
 class Limits(NamedTuple):
     """The scaling settings of a fleet.
 
-    - `least`, `most`: the bounds on the number of workers.
-    - `places`: the number of jobs that one worker runs at once.
+    - `min_workers`, `max_workers`: the bounds on the number of workers.
+    - `jobs_per_worker`: the number of jobs that one worker runs at once.
     - `out_below`, `in_above`: the percentages of met contracts for scaling out and in.
     - `falling`: the decline in points per minute that scaling out also requires.
     - `in_for_s`: how long the share must stay good before scaling in.
-    - `few`: the minimum number of ended jobs for the share to count.
+    - `min_samples`: the minimum number of ended jobs for the share to count.
     - `cooldown_s`: the time after a change before the fleet may shrink.
-    - `comes_s`: the time until a requested worker is running.
+    - `startup_time_s`: the time until a requested worker is running.
     """
 
-    least: int = 1
-    most: int = 10
-    places: int = 1
+    min_workers: int = 1
+    max_workers: int = 10
+    jobs_per_worker: int = 1
     out_below: float = 99.5
     falling: float = 0.3
     in_above: float = 99.98
     in_for_s: float = 300.0
-    few: int = 20
+    min_samples: int = 20
     cooldown_s: float = 180.0
-    comes_s: float = 30.0
+    startup_time_s: float = 30.0
 
 
 class Seen(NamedTuple):
@@ -75,10 +75,10 @@ class Governor:
 
     def __init__(self, limits: Limits, size: int) -> None:
         self.limits = limits
-        self.size = min(max(size, limits.least), limits.most)
+        self.size = min(max(size, limits.min_workers), limits.max_workers)
         self.mode = Mode.IDLE
         self.room = 1.0  # the headroom factor applied to the load
-        self._controller = Controller(max(limits.comes_s, SERVICE_S), limits.least, limits.most)
+        self._controller = Controller(max(limits.startup_time_s, SERVICE_S), limits.min_workers, limits.max_workers)
         self._controller.begin(self.size)
         self._shares: deque[tuple[float, float | None]] = deque()  # the share of met contracts at each check
         self._needs: deque[tuple[float, int]] = deque()  # the workers needed at each step within the cooldown
@@ -123,15 +123,17 @@ class Governor:
         if seen is None:
             return None
         observed = self.size if seen.observed is None else seen.observed
-        places = observed * self.limits.places
-        is_coming = self.size * self.limits.places > places or now - self._changed < self.limits.comes_s
-        return Load(min(seen.busy, places) if places else seen.busy, seen.waiting, places, is_coming)
+        capacity = observed * self.limits.jobs_per_worker
+        is_coming = (
+            self.size * self.limits.jobs_per_worker > capacity or now - self._changed < self.limits.startup_time_s
+        )
+        return Load(min(seen.busy, capacity) if capacity else seen.busy, seen.waiting, capacity, is_coming)
 
     def _judge(self, now: float, achieved: Achieved) -> None:
         """Record the share of met contracts, and adjust the headroom."""
         since = min(now - self._judged, 2 * BUSINESS_S) if self._judged > -inf else 0.0
         self._judged = now
-        share = achieved.percent if achieved.all >= self.limits.few else None
+        share = achieved.percent if achieved.all >= self.limits.min_samples else None
         self._shares.append((now, share))
         while self._shares[0][0] < now - max(self.limits.in_for_s, 60.0) - BUSINESS_S:
             self._shares.popleft()
@@ -152,19 +154,19 @@ class Governor:
     def _serve(self, now: float, seen: Seen) -> Decision | None:
         spent = min(now - self._serviced, SERVICE_S * 2) if self._serviced > -inf else SERVICE_S
         self._serviced = now
-        needed = ceil((seen.busy + seen.waiting) / self.limits.places / CALM_LOAD * self.room - 1e-9)
+        needed = ceil((seen.busy + seen.waiting) / self.limits.jobs_per_worker / CALM_LOAD * self.room - 1e-9)
         self._controller.delay_s = seen.late_s
         self._needs.append((now, needed))
         while self._needs[0][0] < now - self.limits.cooldown_s:
             self._needs.popleft()
         observed = self._controller.expected if seen.observed is None else seen.observed
-        asked = self._controller.step(min(needed, self.limits.most), observed, max(spent, 0.01))
+        asked = self._controller.step(min(needed, self.limits.max_workers), observed, max(spent, 0.01))
         wanted = ceil(asked - 0.5)
         if needed > self.size:
             wanted = max(wanted, needed)
         else:  # Do not grow, and do not shrink below the peak need within the cooldown.
             wanted = min(self.size, max(wanted, *(need for _, need in self._needs)))
-        wanted = min(max(wanted, self.limits.least), self.limits.most)
+        wanted = min(max(wanted, self.limits.min_workers), self.limits.max_workers)
         if wanted == self.size:
             return None
         rules = list(self._growing() if wanted > self.size else self._shrinking(now))

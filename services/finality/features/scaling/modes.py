@@ -46,17 +46,17 @@ class Sign(StrEnum):
 
 
 class Load(NamedTuple):
-    """A fleet's load. `places` is how many jobs all workers can run at once, and `coming` means that it will grow."""
+    """A fleet's load. All workers can run `capacity` jobs at once, and `coming` means that the fleet will grow."""
 
     busy: int
     waiting: int
-    places: int
+    capacity: int
     coming: bool = False
 
     @property
     def share(self) -> float:
         """The share of job slots in use. Without workers, it is 1 if there is any job."""
-        return self.busy / self.places if self.places else float(self.busy + self.waiting > 0)
+        return self.busy / self.capacity if self.capacity else float(self.busy + self.waiting > 0)
 
 
 _ALIKE = {

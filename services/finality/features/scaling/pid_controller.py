@@ -32,20 +32,20 @@ def lowered(delay_s: float) -> float:
     for (early, more), (late, less) in pairwise(_LOWERED):
         if delay_s <= late:
             return more + (less - more) * (delay_s - early) / (late - early)
-    last, least = _LOWERED[-1]
-    return least * last / delay_s
+    last, gain = _LOWERED[-1]
+    return gain * last / delay_s
 
 
 class Controller:
     """The PID controller.
 
-    `lag_s` is the time until most requested workers have arrived. `least` and `most` bound the output.
+    `lag_s` is the time until most requested workers have arrived. `minimum` and `maximum` bound the output.
     """
 
-    def __init__(self, lag_s: float, least: float, most: float, gains: Gains = Gains()) -> None:  # noqa: B008
+    def __init__(self, lag_s: float, minimum: float, maximum: float, gains: Gains = Gains()) -> None:  # noqa: B008
         self.delay_s = 0.0  # the measured delay
         self._lag_s = lag_s
-        self._bounds = (least, most)
+        self._bounds = (minimum, maximum)
         self._gains = gains
         self._integral = 0.0
         self._undelayed_size = 0.0  # the model's size, without the delay
@@ -82,10 +82,10 @@ class Controller:
         self._slope = slope
         integral = self._integral + gains.integral * share * error * seconds / self._lag_s
         asked = gains.now * share * error + integral + gains.derivative * share * slope
-        least, most = self._bounds
-        if least <= asked <= most or (asked > most) == (error < 0):
+        minimum, maximum = self._bounds
+        if minimum <= asked <= maximum or (asked > maximum) == (error < 0):
             self._integral = integral
-        self.asked = min(max(asked, least), most)
+        self.asked = min(max(asked, minimum), maximum)
         return self.asked
 
     def _advance_model(self, seconds: float) -> None:

@@ -153,7 +153,6 @@ class ReportedRun:
         metrics = self._metrics | {name: _decimal(value) for name, value in measured.items()}
         text = end_with_error(self._without_token(message).strip(), MAX_TAIL).encode(errors="replace").decode()
         ending = {"phase": phase, "reason": reason, "message": text, "end": self._start + elapsed}
-        # An older API would reject the whole report for a NaN, but it ignores a field that it does not know.
         ending["metrics"] = {name: value for name, value in metrics.items() if value}
         ending["unreadable"] = [name for name, value in metrics.items() if not value]
         if self.has_application:

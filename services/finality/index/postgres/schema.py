@@ -44,7 +44,6 @@ _INDEXES = (
     "jobs (ended) where ended is not null",
     "jobs (series, at, place)",
     f"jobs (series, {_MEMBER}, at, place) where series is not null",
-    f"jobs (series, {_MEMBER}, missed, place) where missed is not null",
     f"jobs using gin ({TAGS})",
     "entries (partition, number)",
     "undone (id)",

@@ -148,7 +148,6 @@ def require_usable(admin: AdminClient, site: KafkaSite, plans: list[TopicPlan], 
         warn(f"the topic settings of {where} were not checked: {error}")
         return
     # All topics exist by now, although one broker may learn of that late.
-    found = [row for row in found if row.setting != "topic" and not row.is_harmless]
     found += broker_limits(site.settings, admin)
     if not found:
         return
@@ -185,7 +184,6 @@ def check(site: KafkaSite, sources: Iterable[str] = (), timeout_s: float = _TIME
     if harmless := [row for row in found if row.is_harmless]:
         warn(f"Kafka at {site.settings.servers} has a harmless difference: {describe_differences(harmless)}")
     found = [row for row in found if not row.is_harmless]
-    found = [row for row in found if row.setting != "topic" or row.topic not in site.names.optional]
     name = site.names.topic("input")
     there = describe_topics(admin, site, [name], timeout_s)
     for partition in range(there[name][0] if name in there else 0):

@@ -55,18 +55,6 @@ def rights_of(service: str, names: Names) -> list[Right]:
     ]
 
 
-def required_rights(service: str, names: Names) -> list[Right]:
-    """Return the Kafka permissions without which a service does not start."""
-    added_later = {
-        "ingest": [names.notes],
-        "indexer": [names.notes],
-        "archive": [names.notes],
-        "executor": [names.topic("input"), names.topic("log")],
-    }
-    optional = (*names.optional, *added_later.get(service, ()))
-    return [right for right in rights_of(service, names) if right.name not in optional]
-
-
 def _name_of(resource: str, name: str, names: Names) -> str:
     if resource == "transactional_id":
         return f"{names.namespace}.g{names.generation}.{name}"

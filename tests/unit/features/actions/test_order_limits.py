@@ -21,9 +21,9 @@ def action(tenant: str, name: str, host: str) -> Action:
 @pytest.mark.parametrize(
     ("limit", "held", "free"),
     [
-        ("a_minute", ("acme", "rerun", "east"), ("acme", "clear", "east")),
-        ("tenant_a_minute", ("acme", "clear", "west"), ("other", "rerun", "east")),
-        ("target_a_minute", ("other", "clear", "EAST"), ("acme", "clear", "west")),
+        ("rate_per_minute", ("acme", "rerun", "east"), ("acme", "clear", "east")),
+        ("tenant_rate_per_minute", ("acme", "clear", "west"), ("other", "rerun", "east")),
+        ("target_rate_per_minute", ("other", "clear", "EAST"), ("acme", "clear", "west")),
     ],
 )
 def test_a_rate_limit_delays_only_requests_in_its_scope(
@@ -37,12 +37,12 @@ def test_a_rate_limit_delays_only_requests_in_its_scope(
 
 
 def test_a_request_held_by_its_target_limit_uses_no_tenant_quota() -> None:
-    limits = Limits(ActionOptions(tenant_a_minute=2, target_a_minute=1))
+    limits = Limits(ActionOptions(tenant_rate_per_minute=2, target_rate_per_minute=1))
     assert [limits.admit(action("acme", "rerun", "east"), 0) for _ in range(3)] == [True, False, False]
     assert limits.admit(action("acme", "clear", "west"), 0)
 
 
 def test_each_program_has_its_own_target_rate_limit() -> None:
-    limits = Limits(ActionOptions(target_a_minute=1))
+    limits = Limits(ActionOptions(target_rate_per_minute=1))
     specs = ("command: {run: [mend, a]}", "command: {run: [mend, b]}", "command: {run: [other]}")
     assert [limits.admit(action_of(spec), 0) for spec in specs] == [True, False, True]

@@ -125,7 +125,7 @@ def test_requests_wait_while_actions_are_paused(target: ActionTarget) -> None:
 
 
 def test_unknown_rejected_and_expired_requests_finish_without_a_retry(target: ActionTarget) -> None:
-    case = http_case(target, a_minute=1)
+    case = http_case(target, rate_per_minute=1)
     missing = enqueue_request(case, 1, "nobody")
     refused = enqueue_request(case, 2)
     enqueue_request(case, 3, expires_after="1", time="1")
@@ -202,7 +202,7 @@ def test_a_failed_connection_does_not_put_the_request_in_doubt() -> None:
 def test_a_queued_request_is_not_sent_if_the_other_site_has_started_it(
     target: ActionTarget, there: State, here: State
 ) -> None:
-    case = http_case(target, idempotent=False, a_minute=1)
+    case = http_case(target, idempotent=False, rate_per_minute=1)
     enqueue_request(case, 1)
     waits = enqueue_request(case, 2)
     executor = case.begin()

@@ -165,7 +165,7 @@ def test_small_jobs_do_not_starve_a_large_one():
 def test_fleets_in_a_pool_get_their_quotas_and_lend_what_they_do_not_need():
     options = {"tenants": CLASSES, "pools": {"all": {"workers": 32, "fleets": ["g", "s", "b"]}}}
     fleets = {name: FleetOptions(tenants=(name,)) for name in (*CLASSES, "alone")}
-    governors = {name: Governor(Limits(most=50), 50) for name in fleets}
+    governors = {name: Governor(Limits(max_workers=50), 50) for name in fleets}
     pools = Pools(msgspec.convert(options, PlacementOptions), fleets, governors)
     assert pools.sizes == {"g": 15, "s": 10, "b": 7, "alone": 50}
     governors["g"].size = 1

@@ -19,7 +19,7 @@ class Fleet:
     """A governor, and a clock that moves a tenth of a second at each look."""
 
     def __init__(self, size: int = 10, **limits: float) -> None:
-        self.governor = Governor(Limits(**{"most": 100, "comes_s": 1.0, **limits}), size)  # type: ignore[arg-type]
+        self.governor = Governor(Limits(**{"max_workers": 100, "startup_time_s": 1.0, **limits}), size)  # type: ignore[arg-type]
         self.now = 0.0
         self.decisions: list[Decision] = []
 
@@ -63,7 +63,7 @@ def test_too_few_outcomes_do_not_allow_a_scale_down() -> None:
 
 
 def test_an_idle_fleet_shrinks_to_its_minimum() -> None:
-    fleet = Fleet(least=0)
+    fleet = Fleet(min_workers=0)
     assert fleet.sees(280, busy=0, achieved=Achieved()) == 10
     assert fleet.sees(600, busy=0, achieved=Achieved()) == 0
     assert fleet.sees(0.2, busy=0, waiting=1) > 0
@@ -108,7 +108,7 @@ def test_a_load_that_flaps_does_not_flap_the_fleet() -> None:
 
 def test_the_size_stays_within_bounds_and_changes_match_the_rule_verdicts() -> None:
     chance = random.Random(3)
-    fleet = Fleet(least=2, most=20, places=3)
+    fleet = Fleet(min_workers=2, max_workers=20, jobs_per_worker=3)
     for _ in range(300):
         fleet.sees(
             chance.choice((0.1, 5, 60)), chance.randrange(100), chance.randrange(50), chance.choice((GOOD, BAD, FEW))

@@ -38,7 +38,7 @@ class _Digest(NamedTuple):
 
 
 def describe_alert(alert: StoredAlert, misses: Collection[Miss]) -> None:
-    """Set an alert's display fields from its misses. Earlier releases rely on the same fields after a rollback."""
+    """Set an alert's display fields from its misses."""
     runs = _without_budgets(misses)
     counted = _one_per_run([miss for miss in runs if _counts(miss)] or _last_to_leave(runs))
     deciding = [] if any(map(_counts, runs)) else [miss for miss in counted if miss.end_reason in ("closed", "aged")]
