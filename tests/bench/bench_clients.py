@@ -1,4 +1,4 @@
-"""What a command with a URL and the overview page cost, beside release 1.0.0.
+"""What a command with a URL and the overview page cost, beside the last release.
 
 Both builds run an API of their own on one site with 200 contracts and 4,000 runs. A command is charged for its own CPU
 time, and the overview for that of the API above its idle cost.
@@ -20,11 +20,10 @@ from bench.bench_rows import Row, Table, cpu_s_of
 from bench.bench_serve import start
 from bench.bench_sizes import OVERVIEW, filled_sites
 from serve.served import request
-from support.released_source import unpack_source
+from support.released_source import LAST_RELEASE, unpack_source
 from support.tree import ROOT
 from support.waiting import until
 
-_RELEASE = "53d7e4ed"
 _ROUNDS = 5
 _OVERVIEWS = 40
 _COMMANDS = 3
@@ -75,7 +74,7 @@ def clients() -> list[Table]:
     """A ratio is the release's CPU time over this build's, so higher is better."""
     with ExitStack() as opened:
         home, (site,) = filled_sites(opened, [(200, 20)])
-        sources = {"current": ROOT, _RELEASE: unpack_source(_RELEASE, home)}
+        sources = {"current": ROOT, LAST_RELEASE: unpack_source(LAST_RELEASE, home)}
         apis = [_Api(name, source, home, site.config) for name, source in sources.items()]
         for api in apis:
             opened.callback(api.served.process.stop)

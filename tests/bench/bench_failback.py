@@ -1,4 +1,4 @@
-"""A switchover and two failbacks between sites that are 80 ms apart, with this checkout and with commit 53d7e4ed.
+"""A switchover and two failbacks between sites that are 80 ms apart, with this checkout and the last release.
 
 Each site runs `finality serve` with eight partitions, and reaches the other site's Kafka and Redis through a proxy that
 delays everything. Events keep arriving. Round trips dominate the times, so one round is enough.
@@ -21,12 +21,11 @@ from finality.lab.stack import Stack
 from finality.settings import load_context
 from finality.site.open_site import open_site
 from support.cases.running import Running
-from support.released_source import unpack_source
+from support.released_source import LAST_RELEASE, unpack_source
 from support.servers.kafka_case import fresh_name
 from support.servers.proxy import LatencyProxy
 from support.tree import ROOT
 
-BASELINE = "53d7e4ed"
 _SITES = ("primary", "dr")
 _ROUND_TRIP_S = 0.08
 _RATE = 50  # events per second
@@ -122,13 +121,13 @@ def measure(name: str, source: Path, folder: Path) -> dict[str, float]:
 
 
 def failback() -> list[Table]:
-    """A failback must take at most a third of the baseline's time."""
+    """The time of each step, and its ratio to that of the last release."""
     with tempfile.TemporaryDirectory(prefix="finality-bench-") as name:
         folder = Path(name)
-        before = measure(BASELINE, unpack_source(BASELINE, folder), folder)
+        before = measure(LAST_RELEASE, unpack_source(LAST_RELEASE, folder), folder)
         now = measure(FAST, ROOT, folder)
     rows = [
-        Row(what, seconds, "s", note=f"{seconds / before[what]:.2f} of the {before[what]:.0f} s at {BASELINE}")
+        Row(what, seconds, "s", note=f"{seconds / before[what]:.2f} of the {before[what]:.0f} s at {LAST_RELEASE}")
         for what, seconds in now.items()
     ]
     return [Table("Eight partitions, and a round trip of 80 ms between the sites", rows)]

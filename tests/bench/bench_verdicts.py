@@ -23,8 +23,6 @@ _GROWING = {"long": 100_000, "short": 100, "rounds": 5}
 _SCHEDULED = {"series": 40, "runs": 400}
 _IMPORTED = {"series": 40, "runs": 60}
 _MAX_OF_RELEASE = 1.1
-_MAX_MEMORY = 0.2
-_MAX_IMPORT_MEMORY = 0.1
 _MAX_GROWTH = 1.2
 
 
@@ -84,7 +82,7 @@ def _after_import() -> Table:
     ours, theirs = (costs["memory"] for costs in _in_both_builds("import_on_schedule", _IMPORTED, 1)[0])
     rows = [
         Row(LAST_RELEASE, theirs / 1e3, "kB"),
-        Row("this build", ours / 1e3, "kB", note=_goal(ours / theirs, _MAX_IMPORT_MEMORY)),
+        Row("this build", ours / 1e3, "kB", note=_goal(ours / theirs, _MAX_OF_RELEASE)),
     ]
     heading = "Memory of a schedule, for {series} schedules with {runs} imported runs each".format(**_IMPORTED)
     return Table(heading, rows, (Ratio("schedules_import_memory_share", [ours / theirs]),))
@@ -95,11 +93,11 @@ def schedules() -> list[Table]:
     results = _in_both_builds("run_on_schedule", _SCHEDULED, 1)
     rows = []
     ratios = []
-    for name, scale, unit, most in (("run", 1e3, "ms", _MAX_OF_RELEASE), ("memory", 1e-3, "kB", _MAX_MEMORY)):
+    for name, scale, unit in (("run", 1e3, "ms"), ("memory", 1e-3, "kB")):
         ours, theirs = (costs[name] for costs in results[0])
         ratios.append(Ratio(f"schedules_{name}_share", [ours / theirs]))
         rows.append(Row(f"{name}, {LAST_RELEASE}", theirs * scale, unit))
-        rows.append(Row(f"{name}, this build", ours * scale, unit, note=_goal(ours / theirs, most)))
+        rows.append(Row(f"{name}, this build", ours * scale, unit, note=_goal(ours / theirs, _MAX_OF_RELEASE)))
     heading = "CPU time of a run and memory of a schedule, for {series} schedules with {runs} live runs each"
     return [Table(heading.format(**_SCHEDULED), rows, tuple(ratios)), _after_import()]
 

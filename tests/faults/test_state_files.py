@@ -73,7 +73,7 @@ def test_status_warns_when_the_limit_shortens_the_memory(case):
 
 @pytest.mark.release
 def test_the_last_release_continues_from_a_state_that_was_saved_from_files(case, tmp_path):
-    here = case(digest_every=25, fold_version=5, max_finished=200)
+    here = case(digest_every=25, fold_version=6, max_finished=200)
     load = here.feed_load(Workload(borg_rows(LASTING)), each=10)
     source = unpack_source(LAST_RELEASE, tmp_path)
     for number in range(2):

@@ -191,6 +191,18 @@ SAMPLES = {
             excused="2027-01-04T13:16:46Z",
         ),
     ),
+    "e615541a": managed_sample(
+        6,
+        "2027-01-05T19:12",
+        Managed(
+            period="--since 2026-12-06T19:09:36Z --until 2027-01-05T19:09:36Z",
+            runs=79,
+            paused="2027-01-05T19:07:46Z",
+            pause_end="2028-01-06T19:07:46Z",
+            retired="2027-01-05T19:07:52Z",
+            excused="2027-01-05T19:08:04Z",
+        ),
+    ),
 }
 
 
@@ -364,6 +376,14 @@ def check_stored_series_of_version_5(folder: Path, stored: Path) -> None:
     assert "there is no series 'cleanup'" in finality("series", "show", "cleanup", folder=folder).err
 
 
+def check_stored_series_of_version_6(folder: Path) -> None:
+    """A renamed series keeps its old name as an alias, and its contract keeps the rewritten selector."""
+    series = ask(folder, "series", "show", "mail", "--json").document
+    assert series["name"] == "newsletter"
+    assert series["renamed_from"] == ["mail"]
+    assert "newsletter" in ask(folder, "contracts", "show", "mail", "--tenant", "acme").out
+
+
 def check_stored_excuse_and_redaction(folder: Path, managed: Managed) -> None:
     excused = ask(folder, "jobs", "show", EXCUSED, "--json").document
     excuse = {"at": managed.excused, "by": "operator", "job": EXCUSED, "reason": "planned work"}
@@ -407,6 +427,8 @@ def test_released_store_opens_intact_and_its_services_resume(version: str, outsi
             check_stored_excuse_and_redaction(tmp_path, sample.managed)
         if sample.fold_version >= 5:
             check_stored_series_of_version_5(tmp_path, stored)
+        if sample.fold_version >= 6:
+            check_stored_series_of_version_6(tmp_path)
         if has_source := "sources.json" in sample.lists:
             with (stack.stacks / "current.toml").open("a") as config:
                 config.write(SETTINGS)
@@ -454,7 +476,7 @@ def test_released_store_opens_intact_and_its_services_resume(version: str, outsi
         stack.run("down", "--delete")
 
 
-@pytest.mark.parametrize("version", ["5c6b0b2b", "53d7e4ed", "13ee16f7", "17e79ca2"])
+@pytest.mark.parametrize("version", ["5c6b0b2b", "53d7e4ed", "13ee16f7", "17e79ca2", "e615541a"])
 def test_a_released_archive_verifies(version: str, outside_data: Path, tmp_path: Path) -> None:
     with tarfile.open(outside_data / "stored" / version / "archive.tgz") as packed:
         packed.extractall(tmp_path, filter="data")
@@ -464,8 +486,9 @@ def test_a_released_archive_verifies(version: str, outside_data: Path, tmp_path:
     assert [row["ok"] and row["entries"] > 0 for row in stream["partitions"]] == [True, True]
 
 
-def test_a_released_backup_is_restored_and_its_site_continues(outside_data: Path, tmp_path: Path) -> None:
-    stored = outside_data / "stored" / "17e79ca2"
+@pytest.mark.parametrize("version", [pytest.param("17e79ca2", marks=pytest.mark.release), "e615541a"])
+def test_a_released_backup_is_restored_and_its_site_continues(version: str, outside_data: Path, tmp_path: Path) -> None:
+    stored = outside_data / "stored" / version
     with tarfile.open(stored / "backup.tgz") as packed:
         packed.extractall(tmp_path, filter="data")
     folder = tmp_path / "site"

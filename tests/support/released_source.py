@@ -12,7 +12,7 @@ from pathlib import Path
 from support.cases.running import Running
 from support.tree import ROOT
 
-LAST_RELEASE = "17e79ca2"
+LAST_RELEASE = "e615541a"
 
 
 def unpack_source(commit: str, folder: Path, *more: str) -> Path:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shutil
 from pathlib import Path
-from typing import NamedTuple
 
 import pytest
 
@@ -15,10 +14,9 @@ from support.engine.project import SERVICES, Project, running
 from support.released_source import LAST_RELEASE, unpack_source
 
 pytestmark = pytest.mark.release
-RELEASES = ("2a43e19", LAST_RELEASE)
+OLD_VERSION = "1.3.0"
 OLD_IMAGE = "finality:old"
 OLD_CONFIG = "tests/support/engine/released.yaml"
-WITHOUT_PAGE = "tests/support/engine/without_page.yaml"
 WITH_OLD_CODE = """
 ARG TODAY
 FROM ${TODAY}
@@ -30,34 +28,16 @@ USER 10001:10001
 """
 
 
-class Release(NamedTuple):
-    """What the test must know about an earlier release."""
-
-    version: str
-    has_health_endpoint: bool
-    has_known_crash: bool  # the crash of ADR 37
-
-
-TRAITS = {
-    "2a43e19": Release("0.1.0.dev0", has_health_endpoint=False, has_known_crash=True),
-    "17e79ca2": Release("1.2.0", has_health_endpoint=True, has_known_crash=False),
-}
-
-
-@pytest.fixture(params=RELEASES)
-def old(request: pytest.FixtureRequest, engine: Engine, tmp_path: Path) -> Project:
-    """The sites with the code of that commit and today's packages. That code does not use today's accelerator."""
-    release = TRAITS[request.param]
-    if release.has_known_crash:
-        request.applymarker(pytest.mark.provokes_crash(f"container {OLD_IMAGE} crashed"))
-    source = unpack_source(request.param, tmp_path)
+@pytest.fixture
+def old(engine: Engine, tmp_path: Path) -> Project:
+    """The sites with the last release's code and today's packages."""
+    source = unpack_source(LAST_RELEASE, tmp_path)
     context = tmp_path / "context"
     shutil.copytree(source / "services" / "finality", context / "finality")  # This resolves symbolic links.
     (context / "Dockerfile").write_text(WITH_OLD_CODE)
     engine.sh(f'docker build --quiet --build-arg TODAY="$FINALITY_IMAGE" --tag {OLD_IMAGE} "$OLD"', OLD=str(context))
-    assert engine.sh(f"docker run --rm {OLD_IMAGE} --version").split()[:2] == ["finality", release.version]
-    overrides = () if release.has_health_endpoint else (WITHOUT_PAGE,)
-    return Project(engine, OLD_CONFIG, *overrides, image=OLD_IMAGE)
+    assert engine.sh(f"docker run --rm {OLD_IMAGE} --version").split()[:2] == ["finality", OLD_VERSION]
+    return Project(engine, OLD_CONFIG, image=OLD_IMAGE)
 
 
 def fold_version(project: Project, site: str) -> int:

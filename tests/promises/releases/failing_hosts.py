@@ -3,25 +3,33 @@
 from __future__ import annotations
 
 _SPECS = {"unsplit": {}, "split": {"splitBy": ["host"]}}
+_FIRST_MESSAGES = [("split", "opened", "db1"), ("split", "reminder", "db2"), ("unsplit", "opened", "db1")]
+_SECOND_HOST = ("unsplit", "reminder", "db2")
 
 
 def before_upgrade(site):
-    for name, spec in _SPECS.items():
-        site.apply("acme", name, expect={"cron": "*/5 * * * *", "grace": "1m"}, alerts={"groupBy": "series"}, **spec)
-    for failing in ((), (), ("db1",), ("db1", "db2")):
-        _run_slot(site, failing)
-    assert _news(site) == [("split", "opened", "db1"), ("split", "reminder", "db2"), ("unsplit", "opened", "db1")]
+    _fail_on_both_hosts(site)
+    assert _news(site) == [*_FIRST_MESSAGES, _SECOND_HOST]
 
 
-def after_upgrade(site):
-    """The only message is the update about the host that the previous release has not announced."""
+def in_release_1_2(site):
+    """That release announces a second host only for a contract with `splitBy`."""
+    _fail_on_both_hosts(site)
+    assert _news(site) == _FIRST_MESSAGES
+
+
+def after_upgrade(site, expected=()):
     site.site.wait(90)
     assert _news(site) == []
     _run_slot(site, ("db1", "db2"))
-    assert _news(site) == [("unsplit", "reminder", "db2")]
+    assert _news(site) == list(expected)
     _run_slot(site, ("db2",))
     assert _news(site) == []
     assert {row["status"] for row in site.request("acme", "series")["series"]} == {"failing"}
+
+
+def after_upgrade_from_1_2(site):
+    after_upgrade(site, expected=[_SECOND_HOST])
 
 
 def after_rollback(site):
@@ -34,6 +42,13 @@ def after_second_upgrade(site):
     assert _news(site) == []
     _run_slot(site, ())
     assert _news(site) == [("split", "resolved", "recovered"), ("unsplit", "resolved", "recovered")]
+
+
+def _fail_on_both_hosts(site):
+    for name, spec in _SPECS.items():
+        site.apply("acme", name, expect={"cron": "*/5 * * * *", "grace": "1m"}, alerts={"groupBy": "series"}, **spec)
+    for failing in ((), (), ("db1",), ("db1", "db2")):
+        _run_slot(site, failing)
 
 
 def _run_slot(site, failing):

@@ -44,12 +44,6 @@ def after_upgrade(site):
     _expect_misses(site, 44, {"added": 1, "calendar": 1, "silent": 3})
 
 
-def after_rollback(site):
-    _expect_misses(site, 47, {"added": 1, "calendar": 1, "silent": 3})
-    _report(site, 50, dict.fromkeys(_SCHEDULES, 50))
-    _expect_misses(site, 56, {"added": 1, "calendar": 1, "silent": 3})
-
-
 def _report(site, minute, starts):
     site.wait_until(site.memo["zero"] + minute * _MINUTE + 3 * SECOND)
     for name, started in starts.items():

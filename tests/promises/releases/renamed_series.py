@@ -1,4 +1,4 @@
-"""A site at which the previous release has renamed series is upgraded. Each function is one turn."""
+"""A site at which release 1.2 has renamed series is upgraded. Each function is one turn."""
 
 from __future__ import annotations
 
@@ -30,11 +30,6 @@ def after_upgrade(site):
     site.finish("failing", 2)
     site.site.wait(90)
     assert _messages(site)[4:] == ["recovered"], _messages(site)
-
-
-def after_rollback(site):
-    site.site.wait(240)
-    assert _messages(site)[5:] == [], _messages(site)
 
 
 def _messages(site):

@@ -11,6 +11,7 @@ import pytest
 
 from manual.pages import blocks
 from serve.served import request
+from support.released_source import LAST_RELEASE
 from support.systems.daemons import Daemons
 from support.systems.kubernetes_cluster import job_manifest
 from support.waiting import until
@@ -140,7 +141,7 @@ def test_an_upgrade_from_the_released_chart_keeps_the_site_and_its_data(node):
     given = f"-n {node.namespace('old')} {IMAGE} --wait -f - <<<'{json.dumps(values)}'"
     inside = "kubectl -n old exec -i statefulset/finality-voter -- python3 -m finality"
     event = json.dumps({"job": "acme/canonical/default/run/before", "phase": "SUCCEEDED"})
-    shell(node, f"git archive 7594eb5 deploy/helm | tar -x -C {node.folder}")
+    shell(node, f"git archive {LAST_RELEASE} deploy/helm | tar -x -C {node.folder}")
     shell(node, f"helm install finality {node.folder}/deploy/helm {given}")
     shell(node, f"{inside} replay --source canonical - <<<'{event}'")
     before = shell(node, CLUSTER_WIDE)

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import json
 import subprocess
-import tarfile
 from base64 import b64decode
-from io import BytesIO
 
 import pytest
 
 from serve.own_topics import command
+from support.released_source import LAST_RELEASE, unpack_source
 from support.servers.environments import clean_variables, conda_programs
 from support.servers.kafka_case import fresh_name
 from support.systems.kubernetes_cluster import running_cluster
@@ -61,9 +60,7 @@ def config_as(cluster, folder, account, text):
 
 
 def test_an_upgrade_from_the_released_chart_grants_nothing_new(empty, tmp_path):
-    packed = subprocess.check_output(["git", "archive", "7594eb5", "deploy/helm"], cwd=ROOT)
-    with tarfile.open(fileobj=BytesIO(packed)) as archive:
-        archive.extractall(tmp_path, filter="data")
+    released = unpack_source(LAST_RELEASE, tmp_path)
     config = '[sites.primary]\nkafka = {"bootstrap.servers" = "kafka:9092"}\nvoters = ["r0", "r1", "r2"]\n'
     (tmp_path / "values.json").write_text(json.dumps({"config": config}))
     given = ("-n", empty.namespace("old"), "-f", tmp_path / "values.json")
@@ -71,7 +68,7 @@ def test_an_upgrade_from_the_released_chart_grants_nothing_new(empty, tmp_path):
     def rights():
         return empty.kubectl("get", f"{CLUSTER_WIDE},roles,rolebindings,deployments", "-n", "old", "-o", "name")
 
-    helm(empty, "install", "finality", tmp_path / "deploy" / "helm", *given)
+    helm(empty, "install", "finality", released / "deploy" / "helm", *given)
     before = rights()
     helm(empty, "upgrade", "finality", CHART, *given)
     helm(empty, "upgrade", "finality", CHART, "-n", "old", "--reuse-values")

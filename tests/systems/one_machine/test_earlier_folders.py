@@ -8,9 +8,10 @@ from support.released_source import unpack_source
 
 OLD = "acme/canonical/prod/nightly/1"
 NEW = "acme/canonical/prod/nightly/2"
+RELEASES = ("5c6b0b2b", "53d7e4ed", "13ee16f7", "17e79ca2")  # tests/serve has the last release.
 
 
-@pytest.mark.parametrize("release", ["5c6b0b2b", "53d7e4ed", "13ee16f7"])  # tests/serve has the last release.
+@pytest.mark.parametrize("release", RELEASES)
 def test_runs_of_an_earlier_release_survive_upgrade_and_restore(release, tmp_path):
     old, new, backup = (tmp_path / name for name in ("old", "new", "backup"))
     old.mkdir()

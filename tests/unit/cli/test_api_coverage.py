@@ -11,6 +11,7 @@ from finality.api.declarations.operation import all_operations
 from finality.cli.main import command_line
 from serve.command_cases import QUERIES, SEQUENCE, cases_in
 from serve.route_cases import route_cases
+from support.released_source import LAST_RELEASE
 from support.tree import ROOT
 
 WITHOUT_API = {
@@ -54,7 +55,7 @@ def test_every_new_route_is_tried_with_each_role_and_from_another_tenant():
     paths = json.loads((ROOT / "schemas/openapi.json").read_text("utf-8"))["paths"]
     routes = {f"{method.upper()} {path}" for path, methods in paths.items() for method in methods}
     routes |= {f"POST /api/v1{operation.path}" for operation in all_operations()}
-    released = json.loads((ROOT / "tests/unit/released/e615541a.json").read_text("utf-8"))["routes"]
+    released = json.loads((ROOT / f"tests/unit/released/{LAST_RELEASE}.json").read_text("utf-8"))["routes"]
     tried = {" ".join(case.request).partition("?")[0] for case in route_cases(defaultdict(str))}
     # Producers may call these, so test_ping_clients.py tries their roles and tenants.
     tried |= {"PUT /api/v1/ping/{name}", "PUT /api/v1/ping/{name}/{event}"}

@@ -91,7 +91,7 @@ def test_an_index_of_form_5_becomes_form_6_with_its_first_dictionary(tmp_path):
 
 @pytest.mark.sqlite_only
 @pytest.mark.outside_data
-@pytest.mark.parametrize("release", ["5c6b0b2b", "53d7e4ed", "13ee16f7", "17e79ca2"])
+@pytest.mark.parametrize("release", ["5c6b0b2b", "53d7e4ed", "13ee16f7", "17e79ca2", "e615541a"])
 def test_the_index_of_a_release_keeps_its_runs(tmp_path, monkeypatch, outside_data, release):
     sample = outside_data / "stored" / release
     with tarfile.open(sample / "stack.tgz") as archive:

@@ -7,10 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from support.released_source import LAST_RELEASE
 from support.tree import ROOT
 from support.visible import PARTS, functions, missing, moved_parameters, new_required_parameters
 
-RECORD_FILE = Path(__file__).with_name("e615541a.json")
+RECORD_FILE = Path(__file__).with_name(f"{LAST_RELEASE}.json")
 RECORD = json.loads(RECORD_FILE.read_text("utf-8"))
 RECORD["commands"] = {command["words"]: command["options"] for command in RECORD["commands"]}
 UPGRADE_PAGE = ROOT / "docs/operate/RELEASES.md"
