@@ -143,7 +143,7 @@ def fold(
         typer.echo(f"nothing was changed, because the later fold version {tip.fold} is already in effect")
         return
     if version < tip.fold:
-        raise UsageError(f"fold version {tip.fold} is in effect and cannot be downgraded; see docs/operate/RELEASES.md")
+        raise UsageError(f"fold version {tip.fold} is in effect and cannot be downgraded; see docs/operate/UPGRADE.md")
     for rule in () if blind else tip.sites:  # Standby sites process the same log.
         ready = _living(open_site(handle.context, rule.site), rule.voters)
         late = [name for name in rule.voters if min(map(known_fold, ready.get(name, [""]))) < version]

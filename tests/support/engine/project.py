@@ -22,7 +22,7 @@ from support.waiting import until
 
 HOST = ROOT / "deploy" / "compose" / "host.toml"
 LONG_TIMEOUTS_FILE = "tests/support/engine/patient.yaml"
-SERVICES = ("ingest", "r1", "r2", "r3", "projector", "copier", "standby")  # Every release has these.
+SERVICES = ("ingest", "r1", "r2", "r3", "projector", "copier", "standby")
 FAILOVER_SERVICES = ("copier-primary", "validator", "ingest-dr", "projector-dr", "validator-dr")
 LIST_LEFTOVERS = "docker ps -aq; docker volume ls -q; docker network ls -q --filter type=custom"
 TIMEOUT_S = 900.0

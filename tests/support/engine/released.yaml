@@ -11,7 +11,7 @@ services:
   projector: *released
   copier: *released
   standby: *released
-  copier-primary: &later {profiles: [later]} # The earlier releases do not have these services.
+  copier-primary: &later {profiles: [later]} # The test upgrades only the engine, and makes no takeover.
   validator: *later
   ingest-dr: *later
   projector-dr: *later

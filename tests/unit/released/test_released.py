@@ -14,7 +14,7 @@ from support.visible import PARTS, functions, missing, moved_parameters, new_req
 RECORD_FILE = Path(__file__).with_name(f"{LAST_RELEASE}.json")
 RECORD = json.loads(RECORD_FILE.read_text("utf-8"))
 RECORD["commands"] = {command["words"]: command["options"] for command in RECORD["commands"]}
-UPGRADE_PAGE = ROOT / "docs/operate/RELEASES.md"
+UPGRADE_PAGE = ROOT / "docs/operate/UPGRADE.md"
 
 # Each key is a path in the record, such as ("commands", "jobs list", "--limit"). Its value is the text with which the
 # upgrade page names the removal.

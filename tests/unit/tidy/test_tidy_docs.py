@@ -109,8 +109,8 @@ def test_the_runbook_of_released_alert_rules_keeps_its_url() -> None:
         assert anchor in anchors_of(ROOT / page), page
 
 
-def test_only_the_internals_and_the_release_notes_name_a_fold_version() -> None:
-    exempt = {"internals", "cli", "RELEASES.md", "RELEASES-BEFORE-1.md"}
+def test_only_the_internals_and_the_upgrade_page_name_a_fold_version() -> None:
+    exempt = {"internals", "cli", "UPGRADE.md"}
     pages = [path for path in DOCUMENTS if not exempt & set(path.relative_to(ROOT).parts)]
     assert [name_of(path) for path in pages if re.search(r"(?i)fold\s+versions?\s+\d", text_of(path) or "")] == []
 

@@ -10,7 +10,7 @@ import yaml
 from finality import __version__
 from support.tree import ROOT
 
-PAGES = ("docs/QUICKSTART.md", "docs/operate/INSTALL.md", "docs/operate/RELEASES.md")
+PAGES = ("docs/QUICKSTART.md", "docs/operate/INSTALL.md")
 
 
 def test_every_manifest_has_the_version_of_the_package() -> None:
