@@ -310,7 +310,8 @@ def check_index_and_source(folder: Path, stored: Path) -> None:
         ).out.strip()
 
         def missing() -> set[tuple[str, str]]:
-            status, text = request(f"{api.url}/api/v1/jobs?tenant=acme&limit=200", token=api.token)
+            # Only a search also lists a job that was retried under a new ID.
+            status, text = request(f"{api.url}/api/v1/jobs?tenant=acme&text=acme&limit=200", token=api.token)
             assert status in (200, 401, 503), text  # The API needs a moment to learn of the token.
             return wanted.items() - {(job["key"], job["outcome"]) for job in json.loads(text).get("jobs", ())}
 
@@ -377,11 +378,16 @@ def check_stored_series_of_version_5(folder: Path, stored: Path) -> None:
 
 
 def check_stored_series_of_version_6(folder: Path) -> None:
-    """A renamed series keeps its old name as an alias, and its contract keeps the rewritten selector."""
+    """A renamed series keeps its old name as an alias, and its contract keeps the rewritten selector.
+
+    A job that was retried under a new ID still counts with its successor.
+    """
     series = ask(folder, "series", "show", "mail", "--json").document
     assert series["name"] == "newsletter"
     assert series["renamed_from"] == ["mail"]
     assert "newsletter" in ask(folder, "contracts", "show", "mail", "--tenant", "acme").out
+    retried = ask(folder, "jobs", "show", "acme/canonical/etl/linked/1", "--json").document
+    assert retried["counted_as"] == "acme/canonical/etl/linked/2"
 
 
 def check_stored_excuse_and_redaction(folder: Path, managed: Managed) -> None:

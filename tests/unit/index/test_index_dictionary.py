@@ -42,8 +42,8 @@ def dictionaries_in(base):
 
 def entries_in(path):
     packed_entries._LOADED.clear()  # Another process would have none of them.
-    with closing(IndexReader(path)) as jobs:
-        return {row.entry for rows in jobs.every(JobQuery(), 60) for row in rows}
+    with closing(IndexReader(path)) as jobs:  # Only a search also lists a job that was retried under a new ID.
+        return {row.entry for rows in jobs.every(JobQuery(text="/"), 60) for row in rows}
 
 
 def test_entries_stay_exact_and_get_smaller_as_dictionaries_are_learned(tmp_path):
