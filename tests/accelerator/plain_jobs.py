@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from random import Random
 
 from finality.accelerator import ACCELERATOR
-from finality.core.log.genesis import Genesis, Parameters, Voters, encode_genesis
+from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters, encode_genesis
 from finality.core.records import COMMAND, EVENT, KIND, TICK, Record
 from support.histories.drawn import History
 
@@ -71,7 +71,7 @@ def event(rng: Random, number: int, now: int) -> dict:
     }
 
 
-def plain_history(seed: int, length: int = 300, version: int = 3) -> History:
+def plain_history(seed: int, length: int = 300, version: int = FOLD_VERSION) -> History:
     rng = Random(seed)
     now = 10 * DAY
     commands = 0

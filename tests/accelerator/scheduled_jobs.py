@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from random import Random
 
-from finality.core.log.genesis import Genesis, Parameters, Voters, encode_genesis
+from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters, encode_genesis
 from finality.core.records import COMMAND, EVENT, KIND, TICK, Record
 from support.histories.drawn import History
 from support.histories.timed_runs import random_subset, tick
@@ -56,12 +56,12 @@ def event(rng, job, now):
     return head | random_subset(rng, 0.25, usual) | random_subset(rng, 0.08, rare) | arrival
 
 
-def scheduled_history(seed, length=300, version=4):
-    """One in four starts on the fold version before, and one in three has reports that are behind."""
+def scheduled_history(seed, length=300, version=FOLD_VERSION, first=None):
+    """One in three has reports that are behind. It starts on the fold version `first`, if one is given."""
     rng = Random(seed)
     now = 10**15
     voters = (Voters(1, "primary", ("r1",)),)
-    genesis = Genesis(1, str(now), "n", Parameters(digest_every=20), 1, "primary", voters, version - (seed % 4 == 0))
+    genesis = Genesis(1, str(now), "n", Parameters(digest_every=20), 1, "primary", voters, first or version)
     history = History(encode_genesis(genesis))
     commands = 0
 

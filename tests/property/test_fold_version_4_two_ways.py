@@ -23,7 +23,9 @@ ROUNDS = range(int(os.environ.get("FINALITY_EFFORT", "0")) or 1)
 def test_all_implementations_agree(first):
     reached = set()
     for seed in range(first, first + 40):
-        history, entries = timed_history(seed, log_time="ticks" if seed % 5 else "events")
+        history, entries = timed_history(
+            seed, log_time="ticks" if seed % 5 else "events", version=4, first=4 - (seed % 4 == 0)
+        )
         compare(history)
         contracts = {}
         for entry in entries:

@@ -60,7 +60,10 @@ def crosses_switch(entries):
 def test_all_implementations_agree(first):
     reached = set()
     for seed in range(first, first + SEEDS):
-        history, entries = retried_history(seed, 200, "ticks" if seed % 5 else "events", 5 + seed // 9 % 2)
+        version = 5 + seed // 9 % 2
+        history, entries = retried_history(
+            seed, 200, "ticks" if seed % 5 else "events", version, version - (seed % 4 == 0)
+        )
         reached.update(cases_in_items(compare(history, restore_every=23)), cases_in_entries(entries))
         if json.loads(history.genesis)["fold_version"] == 4 and crosses_switch(entries):
             reached.add("open at the switch")

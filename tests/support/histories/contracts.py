@@ -19,7 +19,8 @@ class HistoryOptions:
     """Options for a generated history.
 
     timeless: the result must depend on neither time nor order (see `any_order`). plain: events have only phases and
-    times, as most real ones do. described: scales the frequency of the fields that only version 3 accepts.
+    times, as most real ones do. described: scales the frequency of the fields that only version 3 accepts. fold: the
+    fold version of the genesis record.
     """
 
     timeless: bool = False
@@ -27,6 +28,7 @@ class HistoryOptions:
     malformed: bool = True
     records: int = 40
     described: float = 1.0
+    fold: int = 3
 
 
 @dataclass(frozen=True)

@@ -20,7 +20,7 @@ from hypothesis import strategies as st
 
 from finality.core.contracts.contract import compile_contract
 from finality.core.log.accept_input import Home
-from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters, encode_genesis
+from finality.core.log.genesis import Genesis, Parameters, Voters, encode_genesis
 from finality.core.log.packs import STEPS, TRACES
 from finality.core.records import CAUSE, CHECKPOINT, COMMAND, EVENT, GENESIS, KIND, PACK, REJECTED, SOURCE, TICK, Record
 from support.histories.contracts import THEMES, HistoryOptions, Theme, contract_of
@@ -56,10 +56,15 @@ def histories(draw: st.DrawFn, shape: HistoryOptions | None = None) -> History:
     return build(setup, rows, shape)
 
 
+def drawn_history(rng: Random, length: int, shape: HistoryOptions | None = None) -> History:
+    """A history with `length` records after its first contracts."""
+    return build(rng, [rng.randrange(2**32) for _ in range(length)], shape or HistoryOptions())
+
+
 def build(setup: Random, rows: Sequence[int], shape: HistoryOptions) -> History:
     """The history that a setup and the seeds of its records give."""
     history = History(genesis_of(setup, shape))
-    if json.loads(history.genesis).get("fold_version", 1) < 3:  # Most events should not be rejected.
+    if shape.fold < 3:  # Most events should not be rejected.
         shape = replace(shape, described=0 if shape.timeless else shape.described / 4)
     theme = setup.choice(THEMES)
     writer = _Writer(shape, theme, setup.choice(JOBS), not shape.timeless and setup.random() < 0.3)
@@ -91,8 +96,7 @@ def genesis_of(rng: Random, shape: HistoryOptions) -> bytes:
             partitions=rng.choice((1, 1, 3)),
             site="primary",
             sites=sites,
-            # A seed keeps its history when a version is added, because the newest one shares the draws of version 5.
-            fold_version=rng.choice((1, 2, 3, 4, 5 if parameters.hold_for == "3" else FOLD_VERSION)),
+            fold_version=shape.fold,
         )
     )
 

@@ -1,9 +1,10 @@
-"""Timed histories whose runs have many attempts, which reach the rules of fold version 5."""
+"""Timed histories whose runs have many attempts."""
 
 from __future__ import annotations
 
 from functools import partial
 
+from finality.core.log.genesis import FOLD_VERSION
 from support.histories import timed_runs
 from support.histories.timed_runs import PHASES, STEP, random_subset, timed_history
 
@@ -71,8 +72,17 @@ def with_withdrawn_slot(draw_event, rng, job, now, rare):
     )
 
 
-def retried_history(seed, length=200, log_time="ticks", version=5):
-    """The history and its entries. One in four starts a version earlier."""
+def crowded_event(rng, job, now, rare):
+    """Events of runs that come close to the limits on metrics and conditions, one limit at a time."""
+    drawn = timed_runs.event(rng, job, now, 0)
+    prefix = rng.choice(("m", "m", "m", "n", "finality.m", "finality.m"))
+    names = [f"{prefix}{number}" for number in range(rng.choice((1, 32, 33, 63, 64)))]
+    crowd = {"metrics": dict.fromkeys(names, "1"), "conditions": dict.fromkeys(names[: rng.choice((1, 64))], True)}
+    return drawn | random_subset(rng, 0.4, crowd)
+
+
+def retried_history(seed, length=200, log_time="ticks", version=FOLD_VERSION, first=None):
+    """The history and its entries. `timed_history` describes the arguments."""
     draw_event = (event, numbered_event, unnumbered_event)[seed // 3 % 3]
-    draw_event = draw_event if version == 5 else partial(with_withdrawn_slot, draw_event)
-    return timed_history(seed, length, log_time, version, contract, draw_event)
+    draw_event = draw_event if version < 6 else partial(with_withdrawn_slot, draw_event)
+    return timed_history(seed, length, log_time, version, first, contract, draw_event)

@@ -1,14 +1,12 @@
-"""Histories on a scale of minutes that reach the rules of fold versions 4 and 5: values, limits, imports and reruns."""
+"""Histories on a scale of minutes that reach the rules for values, limits, imports and reruns."""
 
 from __future__ import annotations
 
-import json
 from random import Random
 
-from finality.core.log.genesis import Genesis, Parameters, Voters, encode_genesis
-from finality.core.quorum.replica import Replica
-from finality.core.records import COMMAND, EVENT, EVIDENCE, KIND, TICK, Record
-from support.histories.drawn import HOME, History
+from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters, encode_genesis
+from finality.core.records import COMMAND, EVENT, EVIDENCE, TICK
+from support.histories.history_writer import HistoryWriter
 
 STEP = 10 * 10**9
 PHASES = ("PENDING", *["RUNNING"] * 4, "RETRYING", "SUCCEEDED", "SUCCEEDED", "FAILED", "CANCELLED", "SKIPPED", "", "")
@@ -84,26 +82,23 @@ def evidence(rng, entry, number):
     return {"basis": entry["basis"], "items": {"after.import": finding}, "job": entry["job"], "number": number}
 
 
-def timed_history(seed, length=200, log_time="ticks", version=4, draw_contract=contract, draw_event=event):
-    """The history and its entries. One in four starts a version earlier, and one in three has no rare features."""
+def timed_history(
+    seed, length=200, log_time="ticks", version=FOLD_VERSION, first=None, draw_contract=contract, draw_event=event
+):
+    """The history and its entries. One in three has no rare features.
+
+    It starts on the fold version `first`, if one is given, and switches to `version` after a quarter of its records.
+    """
     rng = Random(seed)
     now = 10**15
     rare = 0.2 * (seed % 3 > 0)
-    entries = []
     parameters = Parameters(digest_every=50, settle="0", log_time=log_time)
     voters = (Voters(1, "primary", ("r1",)),)
-    first = version - (seed % 4 == 0)
-    history = History(encode_genesis(Genesis(1, str(now), "n", parameters, 1, "primary", voters, first)))
-    replica = Replica(history.genesis, 0, HOME)
-    replica.feed(history.all[0])
-
-    def add(kind, document):
-        place = {"epoch": 1, "number": replica.fold.state.control_number + 1} if kind == COMMAND else {}
-        history.records.append(Record(0, 0, None, json.dumps(document | place).encode(), ((KIND, kind),)))
-        replica.feed(history.records[-1])
-        entries.extend(json.loads(row.entry) for row in replica.window)
-        replica.window.clear()
-
+    writer = HistoryWriter(
+        encode_genesis(Genesis(1, str(now), "n", parameters, 1, "primary", voters, first or version))
+    )
+    entries = writer.entries
+    add = writer.add
     for number in range(length):
         dice = rng.random()
         drawn = draw_event(rng, number // 8 + rng.randrange(4), now, rare)
@@ -125,4 +120,4 @@ def timed_history(seed, length=200, log_time="ticks", version=4, draw_contract=c
             add(EVENT, drawn | {"job": "default/s/prod/rerun/" + requests[-1], "repairs": requests[-1]})
         else:
             add(EVENT, drawn)
-    return history, entries
+    return writer.history, entries

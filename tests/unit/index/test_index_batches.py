@@ -97,7 +97,7 @@ def folded_blocks(seed):
     """Two partitions with retries, reruns, amendments and misses from the real fold. Each has a tenant of its own."""
     blocks = {}
     for partition in range(2):
-        text = json.dumps(timed_history(seed + 100 * partition, 160)[1])
+        text = json.dumps(timed_history(seed + 100 * partition, 160, version=4, first=4 - (seed % 4 == 0))[1])
         blocks[partition] = blocks_of(json.loads(text.replace('"default/', f'"t{partition}/')), partition, 1)
     return blocks
 

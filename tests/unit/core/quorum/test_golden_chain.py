@@ -81,7 +81,7 @@ def of_version_2(name: str) -> ReplicaSummary:
 def of_version_3(name: str) -> ReplicaSummary:
     """The same two in ticks mode, and jobs with descriptions, timers, limits, reruns and rollouts."""
     if name == "described-3":
-        history = plain_history(3, 4_000)
+        history = plain_history(3, 4_000, 3)
         return fold(history.genesis, list(history.all))
     first = encode(msgspec.json.decode(genesis(**VARIED)) | {"fold_version": 3})
     if name == "varied-3":
@@ -96,7 +96,11 @@ def of_version_4(name: str) -> ReplicaSummary:
         return fold(first, initial_records(first) + varied_records(7, 6_000))
     if name == "borg-packs-4":
         return fold(first, initial_records(first, CONTRACT) + pack_records(sample_events(limit=10_000)))
-    history = plain_history(4, 2_000, 4) if name == "described-4" else timed_history(TIMED_SEEDS[name], 3_000)[0]
+    history = (
+        plain_history(4, 2_000, 4)
+        if name == "described-4"
+        else timed_history(TIMED_SEEDS[name], 3_000, version=4, first=4 - (name == "switched-4"))[0]
+    )
     return fold(history.genesis, list(history.all))
 
 
@@ -112,7 +116,7 @@ def of_version_5_or_later(name: str) -> ReplicaSummary:
     if kind == "described":
         history = plain_history(5, 2_000, version)
     else:
-        history = retried_history(RETRIED_SEEDS[kind], 1_500, version=version)[0]
+        history = retried_history(RETRIED_SEEDS[kind], 1_500, version=version, first=version - (kind == "switched"))[0]
     return fold(history.genesis, list(history.all))
 
 
