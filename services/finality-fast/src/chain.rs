@@ -1,7 +1,9 @@
 //! The hash chain over entries, as `chain_next` in `core/hashing.py`.
 
-use crate::sha256::{Hash, Hasher};
 use pyo3::prelude::*;
+use sha2::{Digest, Sha256};
+
+pub type Hash = [u8; 32];
 
 /// The end of a chain, which Python passes as a tuple.
 #[derive(FromPyObject)]
@@ -28,10 +30,9 @@ impl ChainEnd {
     /// The chain value after each of the entries that come next.
     pub fn values_after(&self, entries: &[PlacedEntry]) -> Vec<Hash> {
         let Self(stream, fold, mut index, mut chain) = *self;
-        let mut hasher = Hasher::new();
-        let contents: Vec<&[u8]> = entries.iter().map(|entry| entry.bytes).collect();
-        let mut values = hasher.each(b"finality/entry/1", &contents);
-        for (entry, value) in entries.iter().zip(&mut values) {
+        let mut values = Vec::with_capacity(entries.len());
+        for entry in entries {
+            let content = Sha256::new_with_prefix(b"finality/entry/1").chain_update(entry.bytes).finalize();
             index += 1;
             let mut link = [0; 136];
             link[..16].copy_from_slice(b"finality/chain/1");
@@ -41,9 +42,9 @@ impl ChainEnd {
             link[88..96].copy_from_slice(&entry.position.to_be_bytes());
             link[96..100].copy_from_slice(&entry.ordinal.to_be_bytes());
             link[100..104].copy_from_slice(&fold.to_be_bytes());
-            link[104..].copy_from_slice(value);
-            chain = hasher.one(&[&link]);
-            *value = chain;
+            link[104..].copy_from_slice(&content);
+            chain = Sha256::digest(link).into();
+            values.push(chain);
         }
         values
     }

@@ -5,11 +5,11 @@ use crate::json::NO_TIME;
 use crate::openlineage::Lineage;
 use crate::pending_pack::PendingPack;
 use crate::secrets::SecretCheck;
-use crate::sha256::Hasher;
 use crate::{borg, written};
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyList};
+use sha2::{Digest, Sha256};
 
 const HISTORY_HEADER: &str = "fn-history";
 const PROMPT_MS: i64 = 60_000;
@@ -181,9 +181,9 @@ pub fn map_records<'py>(
 ) -> PyResult<(usize, Vec<(u64, Bound<'py, PendingPack>)>)> {
     let Packing(pending, partitions, by_root, most_events, most_bytes) = packing;
     let events = batch.map(&kernel, number, by_root)?;
-    let keys: Vec<_> = events.iter().map(|found| found.event.key.as_bytes()).collect();
     let mut full = Vec::new();
-    for (found, hash) in events.iter().zip(Hasher::new().each(b"", &keys)) {
+    for found in events.iter() {
+        let hash = Sha256::digest(found.event.key.as_bytes());
         let target = u64::from_be_bytes(hash.as_chunks().0[0]) % partitions;
         let pack = match pending.get_item(target)? {
             Some(pack) => pack.cast_into::<PendingPack>()?,

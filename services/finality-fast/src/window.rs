@@ -1,10 +1,9 @@
 //! A replica's uncertified entries, as `Window` in `core/quorum/window.py`.
 
-use crate::chain::{ChainEnd, PlacedEntry};
+use crate::chain::{ChainEnd, Hash, PlacedEntry};
 use crate::emitted::Entry;
 use crate::indices::place_of;
 use crate::rows::Rows;
-use crate::sha256::Hash;
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
