@@ -4,16 +4,24 @@ from __future__ import annotations
 
 from finality.core.contracts.check import ContractError
 from finality.core.errors import DependencyError
-from finality.core.jobs.accelerated.state import state_class
+from finality.core.jobs.serialize_state_items import fold_version_in
 from finality.core.jobs.state import State
+from finality.core.log.genesis import Genesis
 from finality.core.quorum.check_saved_state import find_block
+from finality.core.quorum.earlier_fold import state_class_at
 from finality.core.quorum.snapshot import Snapshot
 from finality.kafka.client.read_to_end import read_to_end, start_offsets
 from finality.kafka.snapshots_topic import continued_snapshots
 from finality.runtime.service_log import SERVICE_LOG
 from finality.site.open_site import OpenSite
 from finality.state_files.temporary import TemporaryStorage
+from finality.verify.refolded_state import RefoldedState
 from finality.workers.learner import LearnerStart
+
+
+def first_state(genesis: Genesis) -> State:
+    """Return a learner's state at the genesis record."""
+    return state_class_at(genesis, genesis.fold_version, RefoldedState)(genesis, TemporaryStorage())
 
 
 def learner_starts(site: OpenSite, partitions: list[int]) -> dict[int, LearnerStart]:
@@ -56,9 +64,8 @@ def restored_state(site: OpenSite, snapshot: Snapshot) -> State | None:
     """The state in a snapshot, or None if this build cannot load it or computes another digest."""
     marker = snapshot.marker
     try:
-        state = state_class(site.genesis).restore(
-            site.genesis, snapshot.items(), marker.index, storage=TemporaryStorage()
-        )
+        kind = state_class_at(site.genesis, fold_version_in(marker.header), RefoldedState)
+        state = kind.restore(site.genesis, snapshot.items(), marker.index, storage=TemporaryStorage())
     except (ValueError, TypeError, LookupError, RecursionError, ContractError):
         return None
     return state if state.digest() == (marker.digest, marker.items) else None

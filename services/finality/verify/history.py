@@ -17,6 +17,8 @@ from finality.core.log.accept_input import Home
 from finality.core.quorum.snapshot import Snapshot, Unreadable
 from finality.core.quorum.state_topic import CommitRecord
 from finality.core.records import Record
+from finality.state_files.temporary import TemporaryStorage
+from finality.verify.disk_space import space_in
 from finality.verify.refold import Refold
 from finality.verify.refold.find_first_difference import damage_in, difference_of
 from finality.verify.refold.hashing import digest_of, stream_of
@@ -182,7 +184,7 @@ class _Verification:
             self._claims.require_reached(walk.log)
 
     def _refold(self, walk: LogWalk) -> Refold:
-        refold = Refold(self._genesis, self._partition, *self._home)
+        refold = Refold(self._genesis, self._partition, *self._home, space_in(TemporaryStorage()))
         refold.follow(walk)
         return refold
 

@@ -13,16 +13,14 @@ from typing import NamedTuple
 from finality.core.alerts import Alert
 from finality.core.batch_size import Portion
 from finality.core.interfaces import Alerts, Log, RecordReader
-from finality.core.jobs.accelerated.state import state_class
-from finality.core.jobs.fold import Fold
 from finality.core.jobs.state import State
-from finality.core.jobs.storage import Storage
 from finality.core.log.accept_input import Home, InputTip, accept_input
-from finality.core.log.genesis import decode_genesis
+from finality.core.log.genesis import Genesis, decode_genesis
 from finality.core.log.read_entries import LogStart, LogView
 from finality.core.metrics import MetricSample, by_label
 from finality.core.plurals import counted
 from finality.core.quorum.compare_learner_entries import Comparison
+from finality.core.quorum.earlier_fold import EarlierFold, fold_of
 from finality.core.quorum.state_topic import CommitRecord
 
 _WAITING = 100_000  # the most entries of one side that may be buffered while the other catches up
@@ -42,18 +40,24 @@ class _Place:
     """
 
     def __init__(
-        self, genesis_value: bytes, partition: int, home: Home, start: LearnerStart | None, storage: Storage
+        self,
+        genesis_value: bytes,
+        partition: int,
+        home: Home,
+        start: LearnerStart | None,
+        new_state: Callable[[Genesis], State],
     ) -> None:
-        genesis = decode_genesis(genesis_value)
+        self.genesis = decode_genesis(genesis_value)
+        self.fold = fold_of(self.genesis, new_state(self.genesis) if start is None else start.state)
         if start is None:
-            self.fold = Fold(genesis, state_class(genesis)(genesis, storage))
             self.input = InputTip()
             self.skipped = 0
             self.log = LogView(genesis_value, partition, home)
         else:
             marker = start.marker
             assert marker.tip is not None
-            self.fold, self.input, self.skipped = Fold(genesis, start.state), marker.after, marker.index
+            self.input = marker.after
+            self.skipped = marker.index
             self.log = LogView(genesis_value, partition, home, LogStart(marker.tip, marker.block_offset))
         self.comparison = Comparison()
 
@@ -65,7 +69,7 @@ class _Place:
 
 class Learner:
     """The learner service. `name` is its replica ID in alerts, and `starts` is for partitions whose input has
-    expired. `new_storage` returns the storage for the state of any other partition.
+    expired. `new_state` returns the state at the genesis for any other partition.
     """
 
     def __init__(
@@ -78,7 +82,7 @@ class Learner:
         alerts: Alerts,
         log: Log,
         starts: Mapping[int, LearnerStart] | None = None,
-        new_storage: Callable[[], Storage] = Storage,
+        new_state: Callable[[Genesis], State] = State,
     ) -> None:
         self._home = home
         self._name = name
@@ -87,9 +91,7 @@ class Learner:
         self._log = log
         self._caught_up = False
         self._portion = Portion(1_000)
-        self.places = {
-            one: _Place(genesis_value, one, home, (starts or {}).get(one), new_storage()) for one in partitions
-        }
+        self.places = {one: _Place(genesis_value, one, home, (starts or {}).get(one), new_state) for one in partitions}
 
     def step(self) -> int:
         """Run one iteration, and return the number of records read. Reading pauses on a log that is far ahead."""
@@ -151,6 +153,8 @@ class Learner:
         if position > 1:
             made = place.fold.step(position, answer.kind, key, value, answer.headers)
             place.comparison.feed([(position, row.index, row.entry) for row in made], ())
+            if isinstance(place.fold, EarlierFold):
+                place.fold = fold_of(place.genesis, place.fold.state)
 
     def _differences(self) -> list[Alert]:
         """Return one alert for each partition with differences, which gives the first one and their number."""

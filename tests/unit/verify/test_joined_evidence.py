@@ -8,7 +8,6 @@ from random import Random
 
 import pytest
 
-from finality.verify.refold.hashing import Digests, digest_of
 from finality.verify.refold.job_state import Job
 from finality.verify.refold.merge_events import Observation
 from finality.verify.refold.parse_events import ENDED, STEPS, read_event
@@ -122,11 +121,3 @@ def lines_for(attempts, is_v4, is_numbered):
 @pytest.mark.parametrize("attempts", [25, 300])
 def test_the_work_is_linear_in_the_attempts(attempts, is_v4, is_numbered):
     assert lines_for(4 * attempts, is_v4, is_numbered) < 4.6 * lines_for(attempts, is_v4, is_numbered)
-
-
-def test_successive_digests_equal_those_of_all_items():
-    random = Random(1)
-    digests = Digests()
-    for _ in range(40):
-        items = [b"%d" % random.randrange(60) for _ in range(random.randrange(14))]
-        assert digests.of(items) == digest_of(items)

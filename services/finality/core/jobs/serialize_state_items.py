@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+import msgspec
+
 from finality.core.contracts.contract import compile_contract
 from finality.core.contracts.selector_index import TenantContracts
 from finality.core.hashing import encode
@@ -37,6 +39,11 @@ def export_header(state: State) -> bytes:
         [[root, str(timer)] for root, timer in sorted(state.cascades.items())],
     ]
     return b"h\0" + encode(row)
+
+
+def fold_version_in(header: bytes) -> int:
+    """Return the fold version in a header item."""
+    return int(msgspec.json.decode(header.partition(b"\0")[2])[6])
 
 
 def import_header(state: State, row: list[Any]) -> None:

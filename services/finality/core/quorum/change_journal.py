@@ -42,6 +42,10 @@ class ChangeJournal:
         digests[0] = digests[0]._replace(keys=b"")  # The digest from which these keys lead is gone.
         self._digests = tuple(digests)
 
+    def forget(self) -> None:
+        """Drop all digests, because items have changed in a way that no digest reports."""
+        self._digests = ()
+
     def continues(self, saved: CommitRecord) -> bool:
         """Whether `keys_since` can update a topic that ends with this commit record."""
         is_known = any((row.position, row.digest) == (saved.position, saved.digest) for row in self._digests)

@@ -21,6 +21,7 @@ from finality.features.drills.partition_histories import InputHistory, LogHistor
 from finality.features.drills.report_checkpoint_file import STATE_FILE, replicas_from
 from finality.features.drills.report_start_checkpoint import Since, since_of
 from finality.features.drills.topic_dumps import Raw
+from finality.verify.refolded_state import RefoldedState
 
 OF_TAKEOVERS = (
     *("recovery_ms", "fault_ms", "led_ms", "certified_ms"),
@@ -351,7 +352,8 @@ def _replicas(raw: Raw, journal: Sequence[Mapping[str, Any]], genesis: bytes, le
     for row in journal:
         if row["do"] == "since" and row["site"] == lead.site:
             return replicas_from(raw.rows(lead.site, STATE_FILE), genesis, lead, row["partitions"])
-    return [Replica(genesis, partition, lead) for partition in range(decode_genesis(genesis).partitions)]
+    partitions = range(decode_genesis(genesis).partitions)
+    return [Replica(genesis, partition, lead, earlier=RefoldedState) for partition in partitions]
 
 
 def _is_what_it_says(raw: Raw, replicas: Sequence[Replica], lead: Home) -> bool:

@@ -7,12 +7,14 @@ from itertools import groupby
 from operator import itemgetter
 from typing import Any
 
-from finality.core.jobs.state import State
+from finality.core.jobs.serialize_state_items import fold_version_in
 from finality.core.log.accept_input import Home
 from finality.core.log.genesis import decode_genesis
+from finality.core.quorum.earlier_fold import state_class_at
 from finality.core.quorum.replica import AcceptedBlock, Replica, Start
 from finality.core.quorum.snapshot import Snapshot
 from finality.features.drills.report_start_checkpoint import since_of
+from finality.verify.refolded_state import RefoldedState
 
 STATE_FILE = "state.ndjson.gz"
 
@@ -30,10 +32,12 @@ def state_rows(snapshots: Sequence[Snapshot]) -> Iterator[Any]:
 def replicas_from(rows: Iterable[Any], genesis: bytes, home: Home, since: Sequence[Mapping[str, Any]]) -> list[Replica]:
     """Restore one replica per partition from the saved checkpoint. `since` has the start positions from the journal."""
     replicas = []
+    document = decode_genesis(genesis)
     places = since_of(since, genesis)
     for partition, group in groupby(rows, itemgetter(0)):
         (_, index, chain), *items = group
-        state = State.restore(decode_genesis(genesis), (row[1].encode() for row in items), index)
+        kind = state_class_at(document, fold_version_in(items[0][1].encode()), RefoldedState)
+        state = kind.restore(document, (row[1].encode() for row in items), index)
         place = places[partition]
         log_records = since[partition]["log"]["records"]
         block = AcceptedBlock(-1, place.log, place.log, log_records - 1, place.log.index + 1)

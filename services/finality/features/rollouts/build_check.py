@@ -20,7 +20,7 @@ from finality.core.quorum.compare_learner_entries import Difference
 from finality.core.quorum.snapshot import Snapshot
 from finality.kafka.client.read_to_end import start_offsets
 from finality.kafka.snapshots_topic import continued_snapshots, read_checkpoint
-from finality.runtime.learner_start import is_certified, restored_state
+from finality.runtime.learner_start import first_state, is_certified, restored_state
 from finality.runtime.service_log import ServiceLog
 from finality.site.open_site import OpenSite
 from finality.workers.learner import Learner, LearnerStart
@@ -97,7 +97,9 @@ def check_partition(
         starts = {partition: start} if start else {}
         readers = (inputs, log)
         silent = ServiceLog(lambda *_: None)
-        learner = Learner(site.genesis_value, [partition], site.home, "", readers, _NoAlerts(), silent, starts)
+        learner = Learner(
+            site.genesis_value, [partition], site.home, "", readers, _NoAlerts(), silent, starts, first_state
+        )
         return _compare(learner, partition, tip, entries, shown)
 
 

@@ -18,11 +18,13 @@ from finality.core.log.input_loss import InputLoss
 from finality.core.log.read_entries import CertifiedEntry, entries_of
 from finality.core.log.source_offsets import predecessors
 from finality.core.names import Names
+from finality.core.quorum.earlier_fold import readable
 from finality.core.quorum.replica import AcceptedBlock, Start
 from finality.core.quorum.resume_after_input_loss import start_after_loss
 from finality.core.records import GENESIS, KIND
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import read_to_end
+from finality.verify.refolded_state import RefoldedState
 
 
 class Stranded(NamedTuple):
@@ -59,10 +61,10 @@ class Stranded(NamedTuple):
                 f"topic {self.names.topic('log')}, partition {self.partition} no longer reaches index "
                 f"{loss.last_index}: certified entries were lost; compare with the other site",
             )
-        state = self.saved.state if self.saved is not None else State(genesis)
+        state = readable(self.saved.state) if self.saved is not None else State(genesis)
         retained = read_to_end(self.settings, self.names.topic("input"), self.partition, loss.upto, upto=loss.end)
         entries = self._entries(state.index, loss.last_index)
-        return start_after_loss(genesis, state, entries, block, control, predecessors(retained), storage)
+        return start_after_loss(genesis, state, entries, block, control, predecessors(retained), storage, RefoldedState)
 
     def _blocks(self, last: int | None) -> Iterator[tuple[AcceptedBlock, Block]]:
         """The accepted blocks up to the index `last`, beginning with the one that certifies the saved state."""

@@ -21,6 +21,7 @@ from finality.core.records import Record
 from finality.lab.simulation.models.kafka import ModelCluster
 from finality.lab.simulation.models.transactions import Coordinator, ModelSink
 from finality.lab.simulation.simulated_process import Process
+from finality.verify.refolded_state import RefoldedState
 from finality.workers.reconciler.flusher import OpenState
 
 
@@ -40,7 +41,7 @@ def begin(cluster: ModelCluster, genesis: bytes, home: Home, partition: int, fil
 
     def from_genesis(reason: str) -> Begun:
         storage.discard()
-        return Begun(Replica(genesis, partition, home, storage), 0, 0, reason)
+        return Begun(Replica(genesis, partition, home, storage, RefoldedState), 0, 0, reason)
 
     def input_at(offset: int) -> Record | None:
         return next(iter(cluster.topics["input"][partition].held(offset, offset + 1)), None)
@@ -69,7 +70,7 @@ def begin(cluster: ModelCluster, genesis: bytes, home: Home, partition: int, fil
     if isinstance(file, LocalCopy) and (start := start_from_copy(file, genesis, home, marker, log_from, input_at)):
         return resumed(start, is_from_file=True)
     storage.discard()
-    state = restore_state(contents, genesis, marker, storage)
+    state = restore_state(contents, genesis, marker, storage, RefoldedState)
     if isinstance(state, str):
         return from_genesis(state)
     commit_copy(state, marker, state.items_except_finished_jobs(), block.search)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from finality.core.jobs.state import State
+from finality.core.quorum.earlier_fold import readable
 from finality.kafka.client.read_to_end import read_to_end
 from finality.kafka.load_state import recover
 from finality.site.open_site import OpenSite
@@ -15,4 +16,4 @@ def current_state(site: OpenSite, partition: int) -> State:
     for record in read_to_end(site.kafka, site.names.topic("input"), partition, loaded.input):
         replica.feed(record)
         replica.window.clear()  # Nothing is certified here, so the entries would only accumulate.
-    return replica.fold.state
+    return readable(replica.fold.state)

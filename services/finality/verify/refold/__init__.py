@@ -1,8 +1,7 @@
 """The refold: a second, deliberately simple implementation of log record validation, the fold and the hash chain.
 
-It shares no module with the production fold, except the one that wraps the CEL library. The production fold tracks
-which items have changed, while this one serializes every item at each digest. `verify` and the tests compare the two
-byte for byte.
+It shares no module with the production fold, except the one that wraps the CEL library. `verify` and the tests
+compare the two byte for byte. Only the refold knows the fold versions 1 to 5.
 
 Kafka, Redis, voting and publishing need no independent check, and are not reimplemented.
 """

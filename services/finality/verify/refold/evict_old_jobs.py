@@ -81,16 +81,20 @@ class Ageing:
                 stale.append(job)
         return sorted(stale, key=lambda job: job.key)
 
-    def forget(self) -> None:
-        """Evict the finished jobs and sources that exceed the age or count limits. It runs at each state digest."""
+    def forget(self) -> list[str]:
+        """Evict the sources that exceed the age or count limits, and return the finished jobs that do.
+
+        It runs at each state digest, when all finished jobs are stored.
+        """
         world = self.world
         if world.fold_version < 3:
-            self._forget_before_3()
-            return
+            return self._forget_before_3()
+        gone: list[str] = []
         kept = 0
-        for key, job in list(world.finished.items()):
+        for job in world.finished.oldest_first():
+            is_within_limit = len(world.finished.stored) - len(gone) <= world.max_finished
             milestone = next((time for index, time in self.milestones if index >= job.final), None)
-            if len(world.finished) <= world.max_finished and not self._is_old(milestone):
+            if is_within_limit and not self._is_old(milestone):
                 if self.switch is None or job.final > self.switch[0]:
                     break
                 if not self._is_old(job.date):
@@ -98,27 +102,29 @@ class Ageing:
                     if kept == KEPT:
                         break
                     continue
-            if world.fold_version >= 6 and key in world.watches and len(world.finished) <= world.max_finished:
+            if world.fold_version >= 6 and job.key in world.watches and is_within_limit:
                 continue
-            del world.finished[key]
-            world.watches.pop(key, None)
-            self._raise_horizon(source_of(key), job.date, world.log_time if milestone is None else milestone)
+            gone.append(job.key)
+            self._raise_horizon(source_of(job.key), job.date, world.log_time if milestone is None else milestone)
         uses = sorted(((use, source) for source, use in world.source_times.items()), reverse=True)
         for place, (use, source) in enumerate(uses):
             if place >= SOURCES or use + SOURCE_MEMORIES * world.memory < world.log_time:
                 del world.source_times[source], world.horizons[source]
+        return gone
 
-    def _forget_before_3(self) -> None:
+    def _forget_before_3(self) -> list[str]:
         world = self.world
-        for key, job in list(world.finished.items()):
-            source = source_of(key)
+        gone: list[str] = []
+        for job in world.finished.oldest_first():
+            source = source_of(job.key)
             latest = job.latest
             old = latest is not None and latest + world.memory < world.source_times.get(source, UNKNOWN_TIME)
-            if not old and len(world.finished) <= world.max_finished:
+            if not old and len(world.finished.stored) - len(gone) <= world.max_finished:
                 break
-            del world.finished[key]
+            gone.append(job.key)
             if latest is not None:
                 world.horizons[source] = max(latest, world.horizons.get(source, latest))
+        return gone
 
     def _raise_horizon(self, source: str, date: int | None, finished: int) -> None:
         world = self.world

@@ -66,32 +66,26 @@ def _size(part: bytes | None) -> bytes:
 
 def digest_of(items: Iterable[bytes]) -> tuple[str, int]:
     """Digest over all items of a state, and their number."""
-    items = list(items)
-    return _digest(_sum_of(items)), len(items)
+    total = ItemSum()
+    for item in items:
+        total.change(None, item)
+    return total.digest()
 
 
-class Digests:
-    """Computes the digests of successive states. It compares all items, but hashes only the added and removed ones."""
+class ItemSum:
+    """The sum of the hashes of a state's items."""
 
     def __init__(self) -> None:
-        self._items: set[bytes] = set()
         self._total = 0
+        self._count = 0
 
-    def of(self, items: Sequence[bytes]) -> tuple[str, int]:
-        """Return the digest over a state's items and their number, reusing the hashes of the items that have not
-        changed.
-        """
-        now = set(items)
-        if len(now) != len(items):
-            return digest_of(items)
-        self._total += _sum_of(now - self._items) - _sum_of(self._items - now)
-        self._items = now
-        return _digest(self._total), len(items)
+    def change(self, before: bytes | None, after: bytes | None) -> None:
+        """Replace an item. None stands for an item that does not exist."""
+        for sign, item in ((-1, before), (1, after)):
+            if item is not None:
+                self._total += sign * int.from_bytes(shake_128(b"finality/item/1" + item).digest(256), "big")
+                self._count += sign
 
-
-def _sum_of(items: Iterable[bytes]) -> int:
-    return sum(int.from_bytes(shake_128(b"finality/item/1" + item).digest(256), "big") for item in items)
-
-
-def _digest(total: int) -> str:
-    return sha256((total % 2**2048).to_bytes(256, "big")).hexdigest()
+    def digest(self) -> tuple[str, int]:
+        """Return the digest over the items, and their number."""
+        return sha256((self._total % 2**2048).to_bytes(256, "big")).hexdigest(), self._count

@@ -371,7 +371,7 @@ class JobLifecycle:
         job.running = 0
         time = str(self.world.log_time - self.world.ahead)
         del self.world.open_jobs[job.key]
-        self.world.finished[job.key] = job
+        self.world.finished.add(job)
         review(self.world, job)
         self.world.say("outcome", {**outcome_entry(self.world, job), **described(self.world, job), "time": time}, job)
         self._ended_roots.append(job.key)

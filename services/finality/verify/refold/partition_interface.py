@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Protocol
 
+from finality.verify.refold.finished_jobs import FinishedJobs
 from finality.verify.refold.job_state import Job
 from finality.verify.refold.missing_reports import Silence
 from finality.verify.refold.requirements.contracts import Contract
@@ -25,7 +26,7 @@ class World(Protocol):
     hold_max: int
     hold_for: int
     open_jobs: dict[str, Job]
-    finished: dict[str, Job]
+    finished: FinishedJobs
     watches: dict[str, tuple[int, int]]
     cascades: dict[str, int]
     requesters: dict[str, str]  # request ID -> job key; the job may have forgotten the request since

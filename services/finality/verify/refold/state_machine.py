@@ -1,18 +1,22 @@
 """The refold's fold of one partition, which turns accepted records into entries.
 
-All timers are in one heap, and a row is stale if the job's own timer differs. Each digest examines every item.
+All timers are in one heap, and a row is stale if the job's own timer differs. Each digest examines every item
+except the finished jobs that no record has used since the last one.
 """
 
 from __future__ import annotations
 
 import heapq
+from collections.abc import Iterator
 from hashlib import sha256
 from typing import Any
 
 from finality.verify.refold.commands import Control
+from finality.verify.refold.convert_jobs import CONVERTING_VERSION, converted
 from finality.verify.refold.event_packs import Headers, events_of
 from finality.verify.refold.evict_old_jobs import AHEAD, Ageing, date_of_event, source_of
-from finality.verify.refold.hashing import Digests, canonical
+from finality.verify.refold.finished_jobs import IN_MEMORY, FinishedJobs, Space
+from finality.verify.refold.hashing import ItemSum, canonical
 from finality.verify.refold.job_description import fitted
 from finality.verify.refold.job_lifecycle import JobLifecycle
 from finality.verify.refold.job_state import CLOSED, DISPUTED, STALE, Job
@@ -22,6 +26,7 @@ from finality.verify.refold.requirements.contracts import Contract, built_in
 from finality.verify.refold.requirements.end_child_jobs import end_children
 from finality.verify.refold.requirements.select_contract import Catalog
 from finality.verify.refold.reruns import ask_for_rerun, repair
+from finality.verify.refold.restore_job import job_of_item
 from finality.verify.refold.source_headers import PLACE, senders_of
 from finality.verify.refold.time_limits import deduct_pause
 
@@ -32,9 +37,13 @@ TIMERS = ("deadline", "settle", "hold", "lease", "command", "cascade", "attempt"
 
 
 class Folding:
-    """The state of a partition and the records that change it."""
+    """The state of a partition and the records that change it.
 
-    def __init__(self, genesis: dict[str, Any]) -> None:
+    `digested` has the items at the last digest by their key, except the finished jobs. `changes` has the items that
+    this digest found changed, with None for a removed one.
+    """
+
+    def __init__(self, genesis: dict[str, Any], space: Space = IN_MEMORY) -> None:
         parameters = genesis["parameters"]
         self.ticks = parameters["log_time"] == "ticks"
         self.digest_every: int = parameters["digest_every"]
@@ -49,7 +58,8 @@ class Folding:
         self.log_time = int(genesis["log_time"])
         self.ahead = 0
         self.open_jobs: dict[str, Job] = {}
-        self.finished: dict[str, Job] = {}  # in the order of their outcomes
+        self._total = ItemSum()
+        self.finished = FinishedJobs(space.new_mapping(), self._total, self.job_of_item)
         self.marks: dict[tuple[str, int], tuple[int, int]] = {}
         self.source_times: dict[str, int] = {}  # from version 3 on: the last use
         self.horizons: dict[str, int] = {}
@@ -67,7 +77,8 @@ class Folding:
         self._fresh: list[Job] = []  # finished or amended in this step
         self._defaults: dict[str, Contract] = {}
         self._catalogs: dict[str, Catalog] = {}  # by tenant, since the last command
-        self._digests = Digests()
+        self.digested: dict[str, bytes] = {}
+        self.changes: dict[str, bytes | None] = {}
         self.repeats = 0  # duplicate source records
 
     # -- interface for the job rules ----------------------------------------------------------
@@ -132,6 +143,10 @@ class Folding:
             self._defaults[tenant] = built_in(tenant, self.settle)
         return self._defaults[tenant]
 
+    def job_of_item(self, item: bytes) -> Job:
+        """Load a job from its state item."""
+        return job_of_item(lambda *name: self.control.versions.get(name) or self.default_of(name[0]), item)
+
     # -- records ------------------------------------------------------------------------------
 
     def fold(self, position: int, kind: bytes, value: bytes, headers: Headers) -> list[bytes]:
@@ -175,6 +190,18 @@ class Folding:
         self._catalogs.clear()
         if before < 3 <= self.fold_version:
             self.ageing.begin()
+        if before < CONVERTING_VERSION <= self.fold_version:
+            self.convert_jobs()
+
+    def convert_jobs(self) -> None:
+        """Give every job the form that it has if it was first seen under fold version 5 or later."""
+        for key, job in list(self.open_jobs.items()):
+            if not job.is_v5:
+                self.open_jobs[key] = self.job_of_item(converted(job.item()))
+                self.open_jobs[key].requests = job.requests
+        self.finished.store()
+        for key in self.finished.stored:
+            self.finished.replace(key, converted(self.finished.stored_item(key) or b""))
 
     def _close(self, key: str) -> bool:
         job = self.open_jobs.get(key)
@@ -374,8 +401,7 @@ class Folding:
                 entry = {**entry, "amends": job.final}
             elif KINDS[rank] == "digest":
                 self._pack()
-                self.ageing.forget()
-                digest, count = self._digests.of(self.items())
+                digest, count = self.digest(evicts=True)
                 entry = {**entry, "digest": digest, "items": count}
             made.append(fitted(entry) if job is not None and self.fold_version >= 3 else canonical(entry))
         self._pack()
@@ -389,8 +415,29 @@ class Folding:
 
     # -- state --------------------------------------------------------------------------------
 
-    def items(self) -> list[bytes]:
-        """Every item of the state."""
+    def digest(self, evicts: bool = False) -> tuple[str, int]:
+        """Return the digest over the state's items, and their number. With `evicts`, old jobs are removed first."""
+        changes: dict[str, bytes | None] = dict(self.finished.store())
+        for key in self.ageing.forget() if evicts else ():
+            changes["j/" + key] = None
+            self.watches.pop(key, None)
+            for request in self.finished.remove(key):
+                self.requesters.pop(request[0], None)
+        before = self.digested
+        self.digested = {item.partition(b"\0")[0].decode(): item for item in self._items_except_finished_jobs()}
+        for key in before | self.digested:
+            if before.get(key) != self.digested.get(key):
+                self._total.change(before.get(key), self.digested.get(key))
+                changes.setdefault(key, self.digested.get(key))  # A job that has finished is there already.
+        self.changes = changes
+        return self._total.digest()
+
+    def items(self) -> Iterator[bytes]:
+        """Yield every item of the state."""
+        yield from self._items_except_finished_jobs()
+        yield from self.finished.items()
+
+    def _items_except_finished_jobs(self) -> list[bytes]:
         cascades = [[root, str(timer)] for root, timer in sorted(self.cascades.items())]
         found = [b"h\0" + canonical([self.position, str(self.log_time), *self.control.header(), cascades])]
         found += self.control.items()
@@ -404,9 +451,9 @@ class Folding:
             found.append(_item("s/" + source, ["" if time is None else str(time) for time in times]))
         found += [_item(key, [failures, str(until)]) for key, (failures, until) in self.breakers.items()]
         found += [_item("w/" + key, [str(due), str(timer)]) for key, (due, timer) in self.watches.items()]
-        jobs = [*self.finished.values(), *self.open_jobs.values()]
-        found += [_item("r/" + job.key, job.requests) for job in jobs if job.requests]
-        return found + [job.item() for job in jobs]
+        found += [_item("r/" + key, rows) for key, rows in self.finished.requests().items()]
+        found += [_item("r/" + job.key, job.requests) for job in self.open_jobs.values() if job.requests]
+        return found + [job.item() for job in self.open_jobs.values()]
 
 
 def _item(key: str, value: list[Any]) -> bytes:

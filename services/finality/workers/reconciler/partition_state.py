@@ -98,7 +98,7 @@ class PartitionContext:
             "finality_waiting_seconds": self.alarms.waits_ns(now) / 1e9,
             "finality_leads": int(self.seat.role is Role.LEADER),
             "finality_quarantined": int(replica.quarantine is not None),
-            "finality_jobs_open": len(state.jobs),
+            "finality_jobs_open": state.count_open_jobs(),
             "finality_jobs_remembered": len(state.tombstones),
             "finality_blocks_written_total": self.seat.appended,
         }
