@@ -13,6 +13,7 @@ from contextlib import ExitStack, closing, contextmanager
 from datetime import datetime
 from pathlib import Path
 from typing import Any, NamedTuple
+from urllib.parse import quote
 
 import pytest
 
@@ -42,6 +43,8 @@ LAST = f"{RUNS}/last"
 PAYMENT = "acme/payments/default/job/20"  # The sample's topic holds the jobs 0 to 19.
 EXCUSED = "acme/canonical/etl/other/11"
 REDACTED = "acme/canonical/etl/mail/11"
+RETRIED = "acme/canonical/etl/linked/1"
+SUCCESSOR = "acme/canonical/etl/linked/2"
 DAY_S = 86_400
 SETTINGS = '\n[topics.allow]\nacme = ["payments.*"]\n[index]\nretention_days = 36500\n'
 LISTS = {  # file of the sample: the key of its records, and the command that printed it
@@ -316,6 +319,9 @@ def check_index_and_source(folder: Path, stored: Path) -> None:
             return wanted.items() - {(job["key"], job["outcome"]) for job in json.loads(text).get("jobs", ())}
 
         until(lambda: not missing(), lambda: f"{missing()} from {running}")
+        if RETRIED in wanted:
+            _, text = request(f"{api.url}/api/v1/jobs/{quote(RETRIED, safe='')}/contract-state", token=api.token)
+            assert json.loads(text)["counted_as"] == SUCCESSOR
         assert api.events("index_outdated") == []
     with closing(sqlite3.connect(index)) as tables:
         assert tables.execute("select text from facts where name = 'test'").fetchall() == [("kept",)]
@@ -378,16 +384,11 @@ def check_stored_series_of_version_5(folder: Path, stored: Path) -> None:
 
 
 def check_stored_series_of_version_6(folder: Path) -> None:
-    """A renamed series keeps its old name as an alias, and its contract keeps the rewritten selector.
-
-    A job that was retried under a new ID still counts with its successor.
-    """
+    """A renamed series keeps its old name as an alias, and its contract keeps the rewritten selector."""
     series = ask(folder, "series", "show", "mail", "--json").document
     assert series["name"] == "newsletter"
     assert series["renamed_from"] == ["mail"]
     assert "newsletter" in ask(folder, "contracts", "show", "mail", "--tenant", "acme").out
-    retried = ask(folder, "jobs", "show", "acme/canonical/etl/linked/1", "--json").document
-    assert retried["counted_as"] == "acme/canonical/etl/linked/2"
 
 
 def check_stored_excuse_and_redaction(folder: Path, managed: Managed) -> None:
