@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import re
 import time
-from fnmatch import fnmatchcase
 from itertools import permutations
+from random import Random
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -13,6 +15,8 @@ from hypothesis import strategies as st
 
 from finality.core.contracts.contract import Contract, select
 from finality.core.contracts.glob import Glob
+from finality.verify.refold.requirements.contracts import Contract as SecondContract
+from finality.verify.refold.requirements.select_contract import rank_of
 from support.contract_documents import DETERMINISTIC, contract
 
 
@@ -66,10 +70,41 @@ def test_select_returns_none_without_a_matching_contract() -> None:
     assert select([], "github", "run", "x", {}) is None
 
 
-@DETERMINISTIC
-@given(st.text("ab.*?[]!-]^\\", max_size=10), st.text("ab.-]^\\\n", max_size=10))
-def test_glob_agrees_with_fnmatch(pattern: str, name: str) -> None:
-    assert Glob(pattern).matches(name) == fnmatchcase(name, pattern)
+# Parts of a pattern, each with texts that it matches or nearly matches.
+PARTS = {
+    "*": ("", "a", "a\nb", "/"),
+    "?": ("a", "\n", "🙂", ""),
+    "[a-c]": ("b", "B", "-"),
+    "[!a]": ("a", "\n", "!"),
+    "[^a]": ("a", "^", "b"),
+    "[]a]": ("]", "a", "[]a]"),
+    "[!]]": ("]", "a"),
+    "[c-a]": ("b", "-", ""),
+    "[*]": ("*", "a"),
+    **{char: (char, char, char.swapcase()) for char in "aAbß.\\\n[]!-^&|~"},
+}
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_glob_matches_and_ranks_as_in_the_verifier(seed: int) -> None:
+    rng = Random(seed)
+    matched = 0
+    for _ in range(1_000):
+        parts = rng.choices([*PARTS, "*", "*", "*"], k=rng.randint(1, 6))
+        glob = Glob("".join(parts))
+        selector = {"job": glob.pattern, "labels": {}}
+        second = SimpleNamespace(spec={"selector": selector})
+        is_exact, _, literal, *_ = rank_of(selector)
+        assert glob.exact == is_exact, glob.pattern
+        assert glob.literal == literal, glob.pattern
+        for _ in range(5):
+            name = "".join(rng.choice(PARTS[part]) for part in parts) + rng.choice(("", "", "", "\n"))
+            assert glob.matches(name) == SecondContract.selects(second, "s", "run", name, {}), (glob.pattern, name)
+            if glob.matches(name):
+                matched += 1
+                literals = glob.literals()
+                assert re.fullmatch(".*".join(map(re.escape, literals)), name, re.DOTALL), (glob.pattern, name)
+    assert 1_000 < matched < 4_000
 
 
 @DETERMINISTIC
