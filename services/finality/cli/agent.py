@@ -19,6 +19,7 @@ from finality.core.results.node_reports import NODE_NAME
 from finality.features.agent.settings import AgentSettings, GuardMode
 from finality.features.scripts.agent_link import SOCKET
 from finality.features.scripts.arguments import seconds
+from finality.formats.text_files import read_text_file
 
 _DEFAULT = AgentSettings("")
 _CGROUP = r"(/[A-Za-z0-9_][A-Za-z0-9_.@-]{0,99}){1,6}"
@@ -78,7 +79,7 @@ def agent(
 
 def _token(file: Path | None) -> str:
     try:
-        return (os.environ.get("FINALITY_TOKEN", "") if file is None else file.read_text("ascii", "replace")).strip()
+        return (os.environ.get("FINALITY_TOKEN", "") if file is None else read_text_file(file)).strip()
     except OSError as error:
         raise UsageError(f"--token-file {file}: {error.strerror}; name a file that holds a producer token") from None
 

@@ -15,6 +15,7 @@ from finality.cli.progress import Bar
 from finality.cli.stack import ended_by_signals
 from finality.core.errors import Failed, IntegrityFault, UsageError
 from finality.features.drills.past_reports import REPORTS, past_drills
+from finality.formats.text_files import read_text_file
 from finality.runtime.stderr_messages import note
 from finality.settings import Context
 from finality.verify.drill_report import check_report
@@ -199,8 +200,8 @@ def _key_of(text: str) -> str:
     found = text
     if len(text) != 64 or text.strip("0123456789abcdef"):
         try:
-            found = Path(text).read_text("ascii").strip()
-        except (OSError, UnicodeDecodeError) as error:
+            found = read_text_file(text).strip()
+        except OSError as error:
             raise UsageError(
                 f"{text} is neither a public key (64 hex digits) nor a readable key file: {error}"
             ) from None

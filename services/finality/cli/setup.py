@@ -15,6 +15,7 @@ from finality.core.hashing import stream_id
 from finality.core.names import PLAIN_TOPICS
 from finality.core.plurals import counted
 from finality.core.results.output_record import Projected
+from finality.formats.text_files import read_text_file
 from finality.kafka.output_resume import resume_plain
 from finality.kafka.setup import create_topics as admin
 from finality.kafka.setup.retention import retention_differences
@@ -164,8 +165,8 @@ def redis_users(
     Example: finality setup redis-users voters.txt
     """
     try:
-        rows = [line.split() for line in passwords.read_text("utf-8").splitlines() if line.strip()]
-    except (OSError, UnicodeDecodeError) as error:
+        rows = [line.split() for line in read_text_file(passwords).splitlines() if line.strip()]
+    except OSError as error:
         raise UsageError(f"{passwords} cannot be read: {error}") from None
     if not rows or any(len(row) != 2 for row in rows):
         raise UsageError(f"{passwords}: each line must have the form 'VOTER PASSWORD'")

@@ -20,6 +20,7 @@ from finality.client import Finality, Refused, Unavailable
 from finality.client.http_transport import stale_text
 from finality.core.errors import FinalityError, UsageError
 from finality.features.scripts.api_endpoint import urls_in
+from finality.formats.text_files import read_text_file
 from finality.settings import CONFIG_VARIABLE, CURRENT
 
 if TYPE_CHECKING:
@@ -131,7 +132,7 @@ class Target:
         if self.token_file is None:
             return os.environ.get("FINALITY_TOKEN", "")
         try:
-            return self.token_file.read_text("ascii", "replace")
+            return read_text_file(self.token_file)
         except OSError as error:
             raise UsageError(f"--token-file {self.token_file} cannot be read: {error.strerror}") from None
 

@@ -1,1 +1,1 @@
-"""Writes HTML and CSV that safely escape users' text, and reads the document files that a request carries."""
+"""Writes HTML and CSV that safely escape users' text, and reads the files that users write."""

@@ -53,7 +53,7 @@ def test_json_is_one_document_with_every_fault(good: Path, bad: Path) -> None:
     assert second["contract"]["expected"]["latency"] == "<= 800ms"
 
 
-@pytest.mark.parametrize(("content", "reason"), [(b"a" * 300_000, "longer than"), (b"a\nb\xff", ":2: .*not UTF-8")])
+@pytest.mark.parametrize(("content", "reason"), [(b"a" * 300_000, "longer than"), (b"a\nb\xff", ":2: .*not text")])
 def test_non_text_or_oversized_file_is_a_fault(tmp_path: Path, content: bytes, reason: str) -> None:
     path = tmp_path / "x.yaml"
     path.write_bytes(content)

@@ -64,7 +64,7 @@ def test_invalid_toml_is_explained(line: str, cause: str, tmp_path: Path) -> Non
 
 def test_a_configuration_in_another_encoding_is_explained(tmp_path: Path) -> None:
     found = rejection(tmp_path, f"{SITE}# Zürich\n".encode("latin-1"))
-    assert found == ":3: not valid TOML: the text is not UTF-8; save the file as UTF-8"
+    assert found == ":3: the file is not text in UTF-8 or UTF-16; save it as UTF-8, or use another file"
 
 
 @pytest.mark.parametrize(

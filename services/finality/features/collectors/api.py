@@ -7,7 +7,6 @@ import re
 import time
 from base64 import b64encode
 from collections.abc import Callable, Iterator, Mapping
-from pathlib import Path
 from typing import Any, TypeVar
 from urllib.parse import urlencode, urljoin, urlsplit
 
@@ -16,6 +15,7 @@ import msgspec
 from finality.core.errors import DependencyError, UsageError
 from finality.features.collectors.etag_cache import KeptPages
 from finality.features.collectors.systems.base import Pause
+from finality.formats.text_files import read_text_file
 from finality.options import GITHUB_URL, CollectorOptions
 from finality.outbound.http_messages import Request, RequestFailed, Response
 from finality.outbound.proxy_and_tls import Route
@@ -47,12 +47,13 @@ class TooLarge(DependencyError):
 def token_of(name: str, options: CollectorOptions) -> str:
     """The token, or "" if none is configured. It is read each time, so that a rotated file needs no restart."""
     if options.token_file:
+        setting = f"collectors.{name}.token_file {options.token_file}"
         try:
-            with Path(options.token_file).open(encoding="ascii") as file:
-                token = file.read(16_384).strip()
-        except (OSError, ValueError) as error:
-            reason = getattr(error, "strerror", "it is not ASCII text")
-            raise UsageError(f"collectors.{name}.token_file {options.token_file} cannot be read: {reason}") from None
+            token = read_text_file(options.token_file).strip()
+        except OSError as error:
+            raise UsageError(f"{setting} cannot be read: {error.strerror}") from None
+        if not token.isascii():
+            raise UsageError(f"{setting} is not ASCII text; put only the token there")
     else:
         token = os.environ.get(options.token_env, "").strip()
     if not token and (place := options.token_file or options.token_env):

@@ -25,6 +25,7 @@ from finality.features.contracts.limit_inference import duration_text
 from finality.features.contracts.schedule_terms import expect_of, shortest_gap
 from finality.features.scripts.reported_run import NAME
 from finality.features.series.profile import parse_labels
+from finality.formats.text_files import decode_file, decode_record
 
 _MAX_BYTES = 8 << 20
 _HEAD_BYTES = 1 << 16
@@ -75,7 +76,7 @@ def is_check_list(path: Path) -> bool:
         elif path.is_file():
             with path.open("rb") as file:
                 head = file.read(_HEAD_BYTES)
-    lines = head.decode(json.detect_encoding(head), "replace").split("\n")
+    lines = decode_record(head).split("\n")
     foreign = {number: found[1] for number, line in enumerate(lines, 1) if (found := _NOT_JSON.match(line))}
     is_list = bool(_LIST.match("\n".join(line for number, line in enumerate(lines, 1) if number not in foreign)))
     if is_list and foreign:
@@ -141,7 +142,7 @@ def _rows_in(path: Path) -> list[Any]:
                 content = file.read(_MAX_BYTES + 1)
         if len(content) > _MAX_BYTES:
             raise UsageError(f"{path} is larger than 8 MiB; request the checks in parts, with ?tag=")
-        document = json.loads(content)
+        document = json.loads(decode_file(content, path))
     except OSError as error:
         raise UsageError(f"{path} cannot be read: {error.strerror}; {advice}") from None
     except (ValueError, RecursionError) as error:

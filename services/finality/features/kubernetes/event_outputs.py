@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
-from pathlib import Path
 from typing import Protocol
 
-from finality.core.errors import DependencyError
+from finality.core.errors import DependencyError, UsageError
 from finality.core.event import Event, encode_event
+from finality.formats.text_files import read_text_file
 from finality.kafka.event_writer import EventWriter
 from finality.options import KubernetesOptions
 from finality.outbound.http_messages import Request, RequestFailed
@@ -73,14 +73,12 @@ class HttpOutlet:
     def _post(self, body: bytes) -> None:
         options = self._options
         try:
-            token = (
-                Path(options.token_file).read_text("ascii") if options.token_file else os.environ.get(TOKEN_VARIABLE)
-            )
+            token = read_text_file(options.token_file) if options.token_file else os.environ.get(TOKEN_VARIABLE)
             login = {"Authorization": f"Bearer {token.strip()}"} if token else {}
             url = f"{options.url.rstrip('/')}/api/v1/events/canonical"
             request = Request("POST", url, {"Content-Type": "application/x-ndjson", **login}, body)
             response = send(request, self._route, 2 * _TIMEOUT_S, 2_000)
-        except (RequestFailed, OSError, ValueError) as error:
+        except (RequestFailed, OSError, UsageError, ValueError) as error:
             raise DependencyError(f"the events cannot be sent to {options.url}: {error}") from None
         if response.status != 202:
             raise DependencyError(

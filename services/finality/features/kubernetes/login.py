@@ -16,6 +16,7 @@ from typing import Any
 import yaml
 
 from finality.core.errors import DependencyError, UsageError
+from finality.formats.text_files import decode_file
 
 _ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 _PLUGIN_S = 60.0
@@ -92,7 +93,7 @@ def login_of(kubeconfig: str, context: str) -> Login:
     ).expanduser()
     try:
         with path.open("rb") as file:
-            document = yaml.safe_load(file.read(_MAX_BYTES))
+            document = yaml.safe_load(decode_file(file.read(_MAX_BYTES), path))
         chosen = _entry(document, "context", context or document["current-context"])
         user = _entry(document, "user", chosen["user"]) if chosen.get("user") else {}
         login = Login(

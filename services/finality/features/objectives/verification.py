@@ -29,6 +29,7 @@ from finality.features.objectives.release_1_1 import ReleasedRuns
 from finality.features.objectives.report_inputs import NotedFacts, Notice, ReportInputs
 from finality.features.series.records import EXCUSES
 from finality.features.series.settings_lookup import had_begun
+from finality.formats.text_files import decode_file
 from finality.index.contract_version_cache import SplitLabels
 from finality.index.counting_rules import use_rules_of_release_1_2
 from finality.index.read_index import IndexReader
@@ -102,10 +103,10 @@ def read_report(path: Path) -> ComplianceReport:
             content = file.read(_MAX_BYTES + 1)
         if len(content) > _MAX_BYTES:
             raise UsageError(f"--report {path} is larger than 64 MiB; make one report for each tenant")
-        report = msgspec.json.decode(content, type=ComplianceReport)
+        report = msgspec.json.decode(decode_file(content, path), type=ComplianceReport)
     except OSError as error:
         raise UsageError(f"--report {path} cannot be read: {error.strerror}; {advice}") from None
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+    except (msgspec.DecodeError, RecursionError) as error:
         raise UsageError(f"--report {path} is not a compliance report in JSON ({error}); {advice}") from None
     if not report.made:
         raise UsageError(f"--report {path} is from a release whose reports have no log positions; make a new report")

@@ -6,7 +6,7 @@ pipe is therefore buffered until `settle` announces the last read. `-` means sta
 The content is always returned as UTF-8 with LF line endings and no byte order mark. gzip and zstd are decompressed,
 UTF-16 and UTF-32 are transcoded, and bare CR line endings (from old spreadsheets) are converted.
 
-Source: Unicode 17, section 23.8 (byte order marks); RFC 1952 and RFC 8878 (first bytes of gzip and zstd).
+Source: RFC 1952 and RFC 8878 (first bytes of gzip and zstd).
 """
 
 from __future__ import annotations
@@ -24,18 +24,13 @@ from pathlib import Path, PosixPath
 from typing import IO, Any, NamedTuple, cast
 
 from finality.core.errors import DependencyError, UsageError
+from finality.formats.text_files import record_codec
 from finality.sources.reading.unsupported_formats import refuse_packed, shown_path
 
 _CHUNK = 1 << 20
 _LOOK = 1 << 16  # leading bytes inspected to detect the line ending
 _GZIP = b"\x1f\x8b"
 _ZSTD = b"\x28\xb5\x2f\xfd"
-_MARKS = (  # UTF-32 comes first, because its byte order mark starts with that of UTF-16.
-    (codecs.BOM_UTF32_LE, "utf-32-le"),
-    (codecs.BOM_UTF32_BE, "utf-32-be"),
-    (codecs.BOM_UTF16_LE, "utf-16-le"),
-    (codecs.BOM_UTF16_BE, "utf-16-be"),
-)
 
 MAX_RATIO = 500  # Job events compress 10 to 100 times, and gzip's own maximum is about 1,000.
 _ALLOWED = 2 << 20  # Consecutive bytes that may exceed the ratio.
@@ -210,11 +205,10 @@ def _as_utf8(path: InputFile, pieces: Iterator[bytes]) -> BufferedIOBase:
             pieces = unpack(path, BufferedReader(_Pieces(pieces), _CHUNK))
         head, pieces = _look(path, pieces)
     refuse_packed(path, head)
-    coding = next((name for mark, name in _MARKS if head.startswith(mark)), "") or _unmarked(head)
-    if coding:
-        head, pieces = _look(path, map(str.encode, codecs.iterdecode(pieces, coding, "replace")))
-    if head.startswith(codecs.BOM_UTF8):
-        pieces = _without(pieces, len(codecs.BOM_UTF8))
+    encoding, errors = record_codec(head)
+    if encoding != "utf-8":
+        texts = codecs.iterdecode(pieces, encoding, errors)
+        head, pieces = _look(path, (text.encode("utf-8", errors) for text in texts))
     if b"\r" in head[:-1] and b"\n" not in head:
         pieces = (piece.replace(b"\r", b"\n") for piece in pieces)
     return BufferedReader(_Pieces(pieces), _CHUNK)
@@ -244,21 +238,6 @@ def _look(path: Path, pieces: Iterator[bytes]) -> tuple[bytes, Iterator[bytes]]:
     while len(head) < 512 and (piece := fetch(path, lambda: next(pieces, b""))):
         head += piece
     return head[:_LOOK], chain([head], pieces)
-
-
-def _without(pieces: Iterator[bytes], count: int) -> Iterator[bytes]:
-    yield next(pieces)[count:]
-    yield from pieces
-
-
-def _unmarked(head: bytes) -> str:
-    """Detect UTF-16 without a byte order mark by the zero bytes in its first characters. Return the codec or ""."""
-    first = head[:4]
-    if len(first) == 4 and first[1] == first[3] == 0 and first[0] and first[2]:
-        return "utf-16-le"
-    if len(first) == 4 and first[0] == first[2] == 0 and first[1] and first[3]:
-        return "utf-16-be"
-    return ""
 
 
 class _CountedReader(BufferedReader):

@@ -11,25 +11,18 @@ Source: RFC 8259 section 8.2 (unpaired surrogates), PEP 383 (bytes as surrogates
 
 from __future__ import annotations
 
-import codecs
 import json
 from typing import Any, NoReturn
 
 from finality.core.errors import Rejected
+from finality.formats.text_files import decode_record
 from finality.sources.reading.limits import MAX_DEPTH
-
-
-def text_of(value: bytes) -> str:
-    """Decode any bytes and drop a byte order mark. Each byte that is not valid UTF-8 becomes a lone surrogate."""
-    if value.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return value.decode("utf-16", "replace")
-    return value.removeprefix(codecs.BOM_UTF8).decode("utf-8", "surrogateescape")
 
 
 def lenient_value(value: bytes, why: str) -> Any:
     """Parse one document. `why` is the strict parser's error message. Raises `Rejected`."""
     try:
-        return json.loads(text_of(value), object_pairs_hook=unique, parse_int=_whole)
+        return json.loads(decode_record(value), object_pairs_hook=unique, parse_int=_whole)
     except RecursionError:
         raise Rejected("TOO_DEEP", f"more than {MAX_DEPTH} levels") from None
     except ValueError:

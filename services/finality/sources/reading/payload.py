@@ -27,7 +27,7 @@ import orjson
 
 from finality.accelerator import ACCELERATOR
 from finality.core.errors import Rejected
-from finality.sources.reading.lenient_json import lenient_value, text_of, unique
+from finality.sources.reading.lenient_json import lenient_value, unique
 from finality.sources.reading.limits import MAX_BYTES, MAX_DEPTH, MAX_FILE_BYTES, MAX_PARTS, size_text
 from finality.sources.reading.split_records import read_json, read_lines
 
@@ -47,14 +47,13 @@ __all__ = [
     "read_json",
     "read_lines",
     "text_at",
-    "text_of",
 ]
 
 _SMALL = 65_536  # the largest document, in bytes, whose depth is checked with `_is_shallow`
 _EXACT = 2**53  # A double represents every integer below this exactly.
 # The original of each text that `clip` has cut in the current record, so that the scrubber can see all of it.
 UNCUT: ContextVar[dict[str, str] | None] = ContextVar("uncut", default=None)
-_NO_TEXT = re.compile("[\ud800-\udfff]")  # the lone surrogates that `text_of` produces for invalid UTF-8
+_NO_TEXT = re.compile("[\ud800-\udfff]")  # the lone surrogates that `decode_record` makes of invalid UTF-8
 
 
 def json_value(value: bytes) -> Any:

@@ -13,8 +13,8 @@ from typing import Any
 
 import msgspec
 
+from finality.formats.text_files import decode_record
 from finality.sources.base import Reading
-from finality.sources.reading.lenient_json import text_of
 from finality.sources.reading.payload import number_text, text_at
 
 _BETWEEN = re.compile(r"[\s,\[\]]*")
@@ -83,7 +83,7 @@ def _is_whole(value: bytes) -> bool:
 
 def _split(lines: list[Reading]) -> Iterator[Reading]:
     """Split a text into messages. A malformed line is yielded unchanged, and parsing resumes on the next line."""
-    text = "\n".join(text_of(line.value) for line in lines)
+    text = "\n".join(decode_record(line.value) for line in lines)
     place = 0
     while True:
         between = _BETWEEN.match(text, place)

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from finality.core.errors import Rejected
+from finality.formats.text_files import decode_record
 from finality.sources.base import Headers, Reading
-from finality.sources.reading.lenient_json import text_of
 from finality.sources.slurm.rows import cells_of, titles_of
 
 _HEADER = "fn-slurm-job-end"
@@ -22,7 +22,7 @@ def with_job_ends(rows: Iterable[Reading]) -> Iterator[Reading]:
     job_end = ""
     for row in rows:
         try:
-            cells = {} if row.fault else cells_of(text_of(row.value), titles_of(row.headers))
+            cells = {} if row.fault else cells_of(decode_record(row.value), titles_of(row.headers))
         except Rejected:
             cells = {}  # The source reports the row when it maps it.
         number, _, step = (cells.get("JobID") or cells.get("JobIDRaw", "")).partition(".")

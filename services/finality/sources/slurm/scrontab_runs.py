@@ -22,8 +22,8 @@ from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
 from finality.core.errors import Rejected
+from finality.formats.text_files import decode_record
 from finality.sources.base import Headers, Reading
-from finality.sources.reading.lenient_json import text_of
 from finality.sources.reading.payload import json_object, text_at
 from finality.sources.slurm.jobcomp_messages import is_message, row_of
 from finality.sources.slurm.rows import cells_of, titles_of
@@ -84,7 +84,7 @@ def with_runs(readings: Iterable[Reading]) -> Iterator[Reading]:
 def _row_in(reading: Reading) -> Mapping[str, str]:
     if is_message(reading.value):
         return row_of(json_object(reading.value)) or {}
-    return cells_of(text_of(reading.value), titles_of(reading.headers))
+    return cells_of(decode_record(reading.value), titles_of(reading.headers))
 
 
 def scripted_run(message: dict[str, Any]) -> str:

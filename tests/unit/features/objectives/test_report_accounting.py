@@ -342,7 +342,7 @@ def test_a_migrated_index_reports_a_missing_first_outcome_as_unknown(index):
     ("content", "message"),
     [
         (b"<!doctype html>", "the JSON file that the report's page links to"),
-        (b'{"site": "\xff"}', "not a compliance report"),
+        (b'{"site": "\xff"}', "is not text"),
         (b'{"site": "", "since": "", "until": "", "history_since": "", "contracts": []}', "no log positions"),
     ],
 )

@@ -7,13 +7,14 @@ import signal
 import subprocess
 from collections.abc import Mapping, Sequence
 from datetime import datetime
-from pathlib import Path
 from typing import Any, NamedTuple
 
+from finality.core.errors import UsageError
 from finality.features.actions.action_file import Secret, Spec
 from finality.features.actions.action_request import Order
 from finality.features.actions.http_client import Http, Refused
 from finality.features.actions.placeholders import fill, fill_address, fill_tree, values_of
+from finality.formats.text_files import read_text_file
 from finality.outbound.proxy_and_tls import Route
 from finality.settings import ActionOptions
 from finality.settings.scrubbing import remember_secret, scrub
@@ -49,9 +50,11 @@ def secret_text(secret: Secret | None) -> str:
             raise Refused(f"the variable {secret.env} is not set for the executor")
         return remember_secret(found)
     try:
-        return remember_secret(Path(secret.file or "").read_text("utf-8").strip())
-    except (OSError, UnicodeDecodeError) as error:
-        raise Refused(f"the secret {secret.file} cannot be read: {getattr(error, 'strerror', None) or error}") from None
+        return remember_secret(read_text_file(secret.file or "").strip())
+    except OSError as error:
+        raise Refused(f"the secret {secret.file} cannot be read: {error.strerror}") from None
+    except UsageError as error:
+        raise Refused(str(error)) from None
 
 
 class ExecutionContext:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 from finality.core.errors import UsageError
 from finality.features.alerts.receivers.alertmanager import Alertmanager
 from finality.features.alerts.receivers.apprise import Apprise
@@ -15,6 +13,7 @@ from finality.features.alerts.receivers.slack import Slack
 from finality.features.alerts.receivers.slack_bot import SlackBot
 from finality.features.alerts.receivers.standard_webhook import StandardWebhook
 from finality.features.alerts.receivers.teams import Teams
+from finality.formats.text_files import read_text_file
 from finality.settings import ReceiverOptions
 
 
@@ -53,10 +52,9 @@ def key_of(name: str, options: ReceiverOptions) -> str:
     if not options.key_file:
         return options.key
     try:
-        key = Path(options.key_file).read_text("utf-8").strip()
-    except (OSError, UnicodeDecodeError) as error:
-        reason = error.strerror if isinstance(error, OSError) else "it is not a text file"
-        raise UsageError(f"{place} cannot be read: {reason}") from None
+        key = read_text_file(options.key_file).strip()
+    except OSError as error:
+        raise UsageError(f"{place} cannot be read: {error.strerror}") from None
     if not key:
         raise UsageError(f"{place} is empty")
     return key

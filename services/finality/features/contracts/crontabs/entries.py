@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import re
 import sys
-from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
@@ -18,6 +17,7 @@ from finality.core.errors import UsageError
 from finality.core.unusual_spaces import ODD_SPACES, name_of_space
 from finality.features.contracts.crontabs.launchers import is_launcher, takes_paths
 from finality.features.contracts.crontabs.roles import is_known_command
+from finality.formats.text_files import record_codec
 
 _MAX_BYTES = 1 << 20
 _MAX_DELAY_MINUTES = 1_440  # cronie ignores a larger RANDOM_DELAY.
@@ -106,9 +106,10 @@ def read_text(path: Path) -> str:
         raise UsageError(f"--crontab {path} cannot be read: {error.strerror}; name a file, or - for input") from None
     if len(content) > _MAX_BYTES:
         raise UsageError(f"--crontab {path} is larger than 1 MiB; split it")
-    if content.startswith((BOM_UTF16_LE, BOM_UTF16_BE)):
-        raise UsageError(f"--crontab {path} is in UTF-16, which cron cannot read; save it as UTF-8")
-    return content.decode("utf-8-sig", "surrogateescape")
+    encoding, errors = record_codec(content)
+    if not encoding.startswith("utf-8"):
+        raise UsageError(f"--crontab {path} is in {encoding[:6].upper()}, which cron cannot read; save it as UTF-8")
+    return content.decode(encoding, errors)
 
 
 def _may_begin_with_user(command: str) -> bool:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 from base64 import b64encode
-from pathlib import Path
 from typing import NamedTuple, TypeVar
 from urllib.parse import quote, urlencode
 
 import msgspec
 
-from finality.core.errors import Rejected, Retry
+from finality.core.errors import Rejected, Retry, UsageError
+from finality.formats.text_files import read_text_file
 from finality.options import RegistryOptions
 from finality.outbound.http_messages import Request, RequestFailed, Response
 from finality.outbound.proxy_and_tls import Route
@@ -140,14 +140,14 @@ class RegistryClient:
         url = f"{self._options.url.rstrip('/')}/{path}?{urlencode(query)}".removesuffix("?")
         try:
             return send(Request("GET", url, self._headers()), self._route, _TIMEOUT_S, _MAX_BYTES)
-        except (RequestFailed, OSError, UnicodeDecodeError) as error:
+        except (RequestFailed, OSError, UsageError) as error:
             raise self._away(str(error)) from None
 
     def _headers(self) -> dict[str, str]:
         options = self._options
         headers = {"Accept": _ACCEPT}
         if options.token_file:  # It is read each time, so that a rotated token needs no restart.
-            headers["Authorization"] = f"Bearer {Path(options.token_file).read_text('utf-8').strip()}"
+            headers["Authorization"] = f"Bearer {read_text_file(options.token_file).strip()}"
         elif options.username:
             headers["Authorization"] = f"Basic {b64encode(f'{options.username}:{options.password}'.encode()).decode()}"
         return headers

@@ -124,7 +124,7 @@ def test_another_site_gets_the_interface_and_a_large_one_is_rejected():
 ALIASES = "a0: &a0 [x, x]\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}, *a{n}]\n" for n in range(40))
 BAD = {
     "0 documents": b"",
-    "not valid UTF-8": b"\x80",
+    "is not text": b"\x80",
     "neither JSON nor YAML": b"a: [",
     "is not an AsyncAPI": b"name: x",
     "convert it": b"swagger: '2.0'",
