@@ -102,7 +102,7 @@ impl Statement<'_> {
         out.text_if_known("series", description.text(SERIES));
         out.time_if_known("slot", description.slot.filter(|_| is_whole).unwrap_or(NO_TIME));
         out.time_if_known("start", job.start());
-        if is_outcome && job.is_v4 {
+        if is_outcome {
             out.member("stored").number(job.stored);
         }
         out.member("time").number(self.time).text_if_known("url", if_whole(URL));

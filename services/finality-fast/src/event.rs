@@ -188,7 +188,7 @@ impl<'a> Event<'a> {
             && self.metrics.iter().all(|(_, value)| is_metric(value))
     }
 
-    /// The order key from fold version 3 on.
+    /// The order key.
     pub fn order(&self) -> Option<Order> {
         if self.revision != NO_TIME {
             return Some((1, self.revision_epoch.max(0), self.revision.into()));
@@ -200,11 +200,6 @@ impl<'a> Event<'a> {
     /// The time that is compared with a source's horizon.
     pub fn date(&self) -> Option<i64> {
         first_known([self.at, self.end, self.start, self.created])
-    }
-
-    /// Whether the event has a field that only fold version 4 accepts.
-    pub fn needs_version_4(&self) -> bool {
-        self.history || self.stored != NO_TIME
     }
 
     /// Whether its label `trigger` allows the run to have a slot.

@@ -12,18 +12,18 @@ const MAX_ATTEMPTS: usize = 256;
 /// The rare part of an item between the metrics and the slot, if it holds nothing else.
 const REST_OF_RARE_PART: &str = r#",[],[],[],"","","",[],"0",[0,"-1"],"","0",[],"","0","""#;
 const IMPORTED: i64 = 16_384;
-const VERSION_5: i64 = 65_536;
+/// Every job's item has this flag.
+const CURRENT: i64 = 65_536;
 
 pub struct Metric<'a> {
     pub name: &'a str,
     order: Order,
     pub value: &'a str,
-    /// The attempt and the time of the value under fold version 4; see `core/jobs/latest_metric_values.py`.
-    origin: Option<(i64, i64)>,
+    /// The attempt and the time of the value; see `core/jobs/latest_metric_values.py`.
+    origin: (i64, i64),
 }
 
 impl<'a> Metric<'a> {
-    /// A value under fold version 4.
     fn reported(name: &'a str, value: &'a str, event: &Event) -> Option<Self> {
         let has_ended = has_ended(event.phase);
         let time = first_known([event.at, event.end, if has_ended { NO_TIME } else { event.start }]);
@@ -34,13 +34,13 @@ impl<'a> Metric<'a> {
             event.order()?
         };
         let has_failed = event.attempt == 0 && matches!(event.phase, "FAILED" | "RETRYING");
-        let origin = Some((if has_failed { -1 } else { event.attempt }, time.unwrap_or(NO_TIME)));
+        let origin = (if has_failed { -1 } else { event.attempt }, time.unwrap_or(NO_TIME));
         (name != "finality.finish_by").then_some(Self { name, order, value, origin })
     }
 
     /// Values are only compared here if this is equal.
-    fn kind(&self) -> Option<(i64, i64)> {
-        self.origin.map(|origin| (self.order.0, origin.0.max(0)))
+    fn kind(&self) -> (i64, i64) {
+        (self.order.0, self.origin.0.max(0))
     }
 }
 
@@ -64,8 +64,6 @@ pub struct Job<'a> {
     pub signature: &'a str,
     pub silent_since: i128,
     pub description: Description<'a>,
-    pub is_v4: bool,
-    pub is_v5: bool,
     pub stored: i128,
     pub due: i128,
     pub running: i128,
@@ -89,26 +87,20 @@ impl<'a> Job<'a> {
         (job.end, job.created, job.latest) = (reader.next()?.time()?, reader.next()?.time()?, reader.next()?.time()?);
         (job.deadline, job.settle) = (reader.next()?.number()?, reader.next()?.number()?);
         job.signature = reader.next()?.text()?;
-        let flags = reader.next()?.integer().filter(|flags| flags & !(IMPORTED | VERSION_5) == 0)?;
+        let flags = reader.next()?.integer().filter(|flags| flags & !IMPORTED == CURRENT)?;
         job.is_imported = flags & IMPORTED != 0;
-        job.is_v5 = flags & VERSION_5 != 0;
         if !reader.next()?.skip("null") {
             job.read_rare_part(reader)?;
         }
-        if reader.skip(",") {
-            job.silent_since = reader.number()?;
-        }
-        if reader.skip(",") && !reader.skip("null") {
+        job.silent_since = reader.next()?.number()?;
+        if !reader.next()?.skip("null") {
             job.description = Description::read(reader)?;
         }
-        if reader.skip(",") {
-            (job.is_v4, job.stored) = (true, reader.number()?);
-        }
+        job.stored = reader.next()?.number()?;
         if reader.skip(",") {
             (job.due, job.running) = (reader.number()?, reader.next()?.number()?);
         }
-        let is_plain = job.is_v4 || !(job.is_imported || job.slot.is_some());
-        (reader.expect("]")?.is_at_end() && is_plain).then_some(job).filter(Self::has_current_metrics)
+        reader.expect("]")?.is_at_end().then_some(job).filter(Self::has_current_metrics)
     }
 
     fn read_rare_part(&mut self, reader: &mut Reader<'a>) -> Option<()> {
@@ -120,8 +112,7 @@ impl<'a> Job<'a> {
         reader.next()?.each(LIST, |reader| {
             let name = reader.expect("[")?.text().filter(|name| is_plain_name(name))?;
             let (order, value) = (read_order(reader.next()?)?, reader.next()?.text()?);
-            let has_origin = reader.expect(",0")?.skip(",");
-            let origin = if has_origin { Some((reader.integer()?, reader.next()?.time()?)) } else { None };
+            let origin = (reader.expect(",0,")?.integer()?, reader.next()?.time()?);
             let is_plain = value != "NaN" && self.metrics.last().is_none_or(|last| last.name != name);
             self.metrics.push(Metric { name, order, value, origin });
             reader.expect("]").filter(|_| is_plain).map(drop)
@@ -143,20 +134,19 @@ impl<'a> Job<'a> {
         }
         out.close(']').raw(",").time(self.end).raw(",").time(self.created).raw(",").time(self.latest).raw(",");
         out.number(self.deadline).raw(",").number(self.settle).raw(",").text(self.signature).raw(",");
-        out.integer(i64::from(self.is_imported) * IMPORTED + i64::from(self.is_v5) * VERSION_5).raw(",");
+        out.integer(i64::from(self.is_imported) * IMPORTED + CURRENT).raw(",");
         if self.has_rare_part || self.slot.is_some() || !self.numbered.is_empty() || !self.metrics.is_empty() {
             self.write_rare_part(&mut out);
         } else {
             out.raw("null");
         }
-        if !self.description.is_empty() {
-            self.description.write(out.raw(",").number(self.silent_since).raw(","));
-        } else if self.silent_since != 0 || self.is_v4 {
-            out.raw(",").number(self.silent_since).raw(if self.is_v4 { ",null" } else { "" });
+        out.raw(",").number(self.silent_since).raw(",");
+        if self.description.is_empty() {
+            out.raw("null");
+        } else {
+            self.description.write(&mut out);
         }
-        if self.is_v4 {
-            out.raw(",").number(self.stored);
-        }
+        out.raw(",").number(self.stored);
         if self.due != 0 {
             out.raw(",").number(self.due).raw(",").number(self.running);
         }
@@ -172,10 +162,7 @@ impl<'a> Job<'a> {
         out.close(']').raw(",[");
         for metric in &self.metrics {
             write_order(out.raw("[").text(metric.name).raw(","), metric.order).raw(",").text(metric.value).raw(",0");
-            if let Some((attempt, time)) = metric.origin {
-                out.raw(",").integer(attempt).raw(",").time(time);
-            }
-            out.raw("],");
+            out.raw(",").integer(metric.origin.0).raw(",").time(metric.origin.1).raw("],");
         }
         out.close(']').raw(REST_OF_RARE_PART);
         if let Some(slot) = self.slot {
@@ -223,13 +210,12 @@ impl<'a> Job<'a> {
     /// Returns whether the greatest order key has moved.
     pub fn merge(&mut self, event: &Event<'a>) -> Option<bool> {
         let order = event.order()?;
-        let is_bound = self.is_v4 && (event.phase.is_empty() || has_ended(event.phase));
+        let is_bound = event.phase.is_empty() || has_ended(event.phase);
         self.created = earliest(self.created, known_or(event.created, if is_bound { NO_TIME } else { event.at }));
         self.latest = self.latest.max(event.at);
         self.merge_attempt(event.attempt, event.start)?;
         for &(name, value) in &event.metrics {
-            let plain = Metric { name, order, value, origin: None };
-            self.merge_metric(if self.is_v4 { Metric::reported(name, value, event)? } else { plain })?;
+            self.merge_metric(Metric::reported(name, value, event)?)?;
         }
         self.description.merge(event, order)?;
         if event.phase.is_empty() || order < self.order {
@@ -276,7 +262,7 @@ impl<'a> Job<'a> {
 
     /// Whether every metric certainly belongs to the last attempt.
     pub fn has_current_metrics(&self) -> bool {
-        self.metrics.iter().filter_map(|metric| metric.origin).all(|(attempt, time)| match attempt {
+        self.metrics.iter().map(|metric| metric.origin).all(|(attempt, time)| match attempt {
             -1 if self.phase == "SUCCEEDED" => false,
             1.. => self.numbered.last().is_some_and(|last| attempt >= last.0),
             _ => self.attempts() < 2 || (self.start() != NO_TIME && time >= self.start()),
@@ -288,7 +274,7 @@ impl<'a> Job<'a> {
         self.numbered.iter().map(|row| row.1).chain(self.starts.first().copied()).fold(self.created, earliest)
     }
 
-    /// The time from which the deadline counts under fold version 4.
+    /// The time from which the deadline counts.
     pub fn begun(&self) -> i64 {
         self.slot.unwrap_or_else(|| self.earliest())
     }

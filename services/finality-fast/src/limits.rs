@@ -1,4 +1,4 @@
-//! The timers of a job under fold version 4, as in `core/jobs/time_limits.py`.
+//! The timers of a job, as in `core/jobs/time_limits.py`.
 
 use crate::event::{first_known, has_ended, Event};
 use crate::job::Job;
@@ -26,7 +26,7 @@ pub fn first_wait(deadline: i128, job: &Job, event: &Event) -> i128 {
 pub fn wait_after_pause(job: &Job, wait: i128, previous: i128, now: i128) -> i128 {
     let seen = job.stored.max(job.latest.into());
     let was_unread = job.earliest() == job.latest && seen < now - ENDING_WAIT - PAUSE;
-    if job.is_v4 && previous > 0 && seen > 0 && (was_unread || (previous < seen && seen < now - PAUSE)) {
+    if previous > 0 && seen > 0 && (was_unread || (previous < seen && seen < now - PAUSE)) {
         return wait.min(LEAST_WAIT).max(wait - (now - seen));
     }
     wait
@@ -76,7 +76,7 @@ pub fn follow_schedule(job: &mut Job, shape: &Shape, event: &Event, log_time: i6
 
 /// Whether an event may have shortened the deadline timer. `before` is the job's earliest time before that event.
 pub fn was_created_earlier(job: &Job, shape: &Shape, before: i64) -> bool {
-    let is_watched = job.is_v5 && shape.deadline != 0 && !has_ended(job.phase);
+    let is_watched = shape.deadline != 0 && !has_ended(job.phase);
     is_watched && before != NO_TIME && i128::from(job.earliest()) < i128::from(before) - ENDING_WAIT
 }
 
@@ -91,7 +91,7 @@ pub fn ended_late(job: &Job, shape: &Shape) -> bool {
 
 /// Whether an ended job cannot be judged without the slot that the validator sends; see `core/jobs/missing_reports.py`.
 pub fn lacks_schedule(job: &Job, shape: &Shape) -> bool {
-    let needs_slot = job.is_v4 && shape.has_schedule && shape.deadline != 0 && job.slot.is_none();
+    let needs_slot = shape.has_schedule && shape.deadline != 0 && job.slot.is_none();
     needs_slot
         && shape.accepts(job.phase)
         && ((shape.reports_end && job.earliest() == NO_TIME) || ended_late(job, shape))

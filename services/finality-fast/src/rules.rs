@@ -14,11 +14,10 @@ const MAX_ENTRY: usize = 65_536;
 const HOUR: i128 = 3_600_000_000_000;
 const DELAYED_LABEL: &str = "finality.delayed";
 
-/// `imported_before`: a run that settled before this time gets no action. `is_behind`: some reports are delayed.
+/// `is_behind`: some reports are delayed.
 #[derive(Clone, Copy)]
 pub struct Time {
     pub log_time: i64,
-    pub imported_before: i128,
     pub is_behind: bool,
 }
 
@@ -39,17 +38,14 @@ pub struct Change {
 
 pub fn observe<'a>(mut job: Job<'a>, shape: &Shape, event: &Event<'a>, time: Time) -> Option<Change> {
     let is_overdue = 0 < job.deadline && job.deadline <= time.log_time.into();
-    if is_overdue || (!job.is_v4 && shape.has_schedule && event.slot != NO_TIME) {
-        return None;
-    }
-    if job.is_v5 && job.needs_reports(event, shape.limit("runTime").is_some(), shape.settle)? {
+    if is_overdue || job.needs_reports(event, shape.limit("runTime").is_some(), shape.settle)? {
         return None;
     }
     let parent = job.description.text(PARENT);
     let attempts = job.attempts();
     let earliest = job.earliest();
     let moved = job.merge(event)?;
-    let may_restart = job.is_v4 && shape.deadline != 0 && job.attempts() > attempts.max(1);
+    let may_restart = shape.deadline != 0 && job.attempts() > attempts.max(1);
     if may_restart || was_created_earlier(&job, shape, earliest) || !job.has_current_metrics() {
         return None;
     }
@@ -60,7 +56,7 @@ pub fn observe<'a>(mut job: Job<'a>, shape: &Shape, event: &Event<'a>, time: Tim
     job.is_imported |= event.history && job.stored != 0;
     let deadline_due = follow_schedule(&mut job, shape, event, time.log_time);
     let class = if has_ended(job.phase) { "due" } else { "pending" };
-    let limit_due = if job.is_v4 { watch(&mut job, shape, time.log_time) } else { None };
+    let limit_due = watch(&mut job, shape, time.log_time);
     if class == "pending" {
         job.settle = if job.due == 0 { 0 } else { job.settle };
     } else if settle_time(&job, shape) == 0 {
@@ -91,11 +87,11 @@ pub fn conclude(key: &str, mut job: Job, shape: &Shape, time: Time) -> Option<Ch
     let lacks_start = job.phase == "SUCCEEDED"
         && job.earliest() == NO_TIME
         && shape.limit("runTime").or(shape.limit("latency")).is_some();
-    if job.is_v4 && (is_cut_short || lacks_start || may_be_postponed || ended_late(&job, shape)) {
+    if is_cut_short || lacks_start || may_be_postponed || ended_late(&job, shape) {
         return None;
     }
     let entry = Statement { key, job: &job, shape, findings: &findings, time: time.log_time }.outcome(outcome);
-    if !shape.compensated.is_empty() && !is_history(&job, shape) && !is_imported(&job, shape, time) {
+    if !shape.compensated.is_empty() && !is_history(&job, shape) && !is_imported(&job) {
         if shape.compensated.iter().any(|on| on == outcome) {
             return None;
         }
@@ -113,15 +109,12 @@ pub fn conclude(key: &str, mut job: Job, shape: &Shape, time: Time) -> Option<Ch
     })
 }
 
-fn is_imported(job: &Job, shape: &Shape, time: Time) -> bool {
+fn is_imported(job: &Job) -> bool {
     job.end != NO_TIME
         && job.reason != "NEVER_BEGAN"
         && job.description.labels.iter().all(|label| label.0 != DELAYED_LABEL)
-        && if job.is_v4 {
-            job.stored != 0 && i128::from(job.end) + HOUR < job.stored
-        } else {
-            i128::from(job.end) + shape.settle < time.imported_before
-        }
+        && job.stored != 0
+        && i128::from(job.end) + HOUR < job.stored
 }
 
 fn fitting(change: Change) -> Option<Change> {

@@ -76,10 +76,9 @@ impl Shape {
                 "phase" if job.phase.is_empty() => MISSING,
                 "phase" => (job.phase.into(), verdict(self.accepts(job.phase))),
                 "runTime" => wanted.duration(job.start(), job.end),
-                "latency" if job.is_v4 => Some(wanted.duration(job.earliest(), job.end))
+                "latency" => Some(wanted.duration(job.earliest(), job.end))
                     .filter(|judged| job.created != NO_TIME || judged.1 == "UNMET")
                     .unwrap_or(MISSING),
-                "latency" => wanted.duration(job.created, job.end),
                 "retries" if job.attempts() < 1 => MISSING,
                 "retries" => {
                     ((job.attempts() - 1).to_string().into(), verdict(i128::from(job.attempts() - 1) <= wanted.digits))

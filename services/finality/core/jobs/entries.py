@@ -3,7 +3,7 @@
 The entries of one input record are ordered by `RANKS`, and within a rank by due time and job, so that every replica
 numbers them identically. They contain error codes, never a library's message.
 
-From fold version 3 on, deltas, outcomes and amendments also describe their job; see `describing/`. The fields from
+Deltas, outcomes and amendments also describe their job; see `describing/`. The fields from
 `basis` on exist only under a contract with terms across runs; see `across_runs/`.
 """
 
@@ -70,7 +70,7 @@ class ControlEntry(msgspec.Struct, omit_defaults=True, tag="control", tag_field=
 
 
 class AttemptEntry(msgspec.Struct, omit_defaults=True, gc=False):
-    """One attempt in the `attempt_history` of a run that has several (fold version 5).
+    """One attempt in the `attempt_history` of a run that has several.
 
     `number` is 0 for a missed slot. `result` is the outcome that the attempt would have had alone, and `decides` marks
     the one whose result counts. `missed` is the time of its miss, and `unmet` has the actual values of up to three
@@ -125,8 +125,8 @@ class DeltaEntry(msgspec.Struct, omit_defaults=True, tag="delta", tag_field="kin
 class CommandEntry(msgspec.Struct, omit_defaults=True, tag="command", tag_field="kind"):
     """An action request for an executor.
 
-    `id` is the idempotency key, `attempt` counts up to `budget`, and `expires_after` is in ns of log time. The fields
-    from `labels` on exist from fold version 3. `requested_by` is the operator, unless a compensation made the request.
+    `id` is the idempotency key, `attempt` counts up to `budget`, and `expires_after` is in ns of log time. The field
+    `requested_by` is the operator, unless a compensation made the request.
     """
 
     action: str

@@ -1,4 +1,4 @@
-"""Defines the flags that fold version 4 adds to an entry's `marks`, and the rule that recognizes an imported historical
+"""Defines the flags in an entry's `marks`, and the rule that recognizes an imported historical
 run.
 """
 

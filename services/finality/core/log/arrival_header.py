@@ -1,4 +1,4 @@
-"""Encodes and decodes the input record header that holds each event's sender and arrival time (fold version 4).
+"""Encodes and decodes the input record header that holds each event's sender and arrival time.
 
 Ingest stores these outside the events, so that equal events stay equal. Each line of the header is `COUNT MILLISECONDS
 SENDER`, and describes the next COUNT events.

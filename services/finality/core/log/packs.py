@@ -1,4 +1,4 @@
-"""Encodes and decodes packs: input records that hold many events of one source partition (fold version 2 and later).
+"""Encodes and decodes packs: input records that hold many events of one source partition.
 
 | part | content |
 | --- | --- |

@@ -1,3 +1,1 @@
-"""Applies the validator's results for cross-run requirements to jobs, and makes a job wait for them (fold
-version 3).
-"""
+"""Applies the validator's results for cross-run requirements to jobs, and makes a job wait for them."""

@@ -1,4 +1,4 @@
-"""Closes open jobs for which no terminal event is expected any more (fold version 3).
+"""Closes open jobs for which no terminal event is expected any more.
 
 Closing never guesses a result. The outcome is UNPROVEN while no terminal phase is known, the flag CLOSED or STALE
 records why the job was closed, and a later terminal event amends the outcome.

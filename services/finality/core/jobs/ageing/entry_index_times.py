@@ -1,4 +1,4 @@
-"""The state item `t` of fold version 3, which relates entry indexes to log time.
+"""The state item `t`, which relates entry indexes to log time.
 
 A job's own timestamps can be missing or wrong, so its age is measured by the index of its outcome entry. A milestone
 records that all entries up to an index existed at some log time. It is set just after log time has advanced, so that

@@ -1,4 +1,4 @@
-"""Advances log time from event timestamps (events mode, fold version 3 on), and protects it from a single wrong
+"""Advances log time from event timestamps in events mode, and protects it from a single wrong
 timestamp.
 
 Log time makes a long jump only when events of two different jobs agree on it. Until then, the event that is far ahead

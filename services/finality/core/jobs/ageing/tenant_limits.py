@@ -1,4 +1,4 @@
-"""Limits the open jobs of tenants (fold version 3).
+"""Limits the open jobs of tenants.
 
 Partitions are independent, so each one enforces an equal share of a limit. Jobs are counted only for tenants that have
 a limit.

@@ -1,1 +1,1 @@
-"""Adds a job's name, series, labels and other descriptive fields to its entries, from fold version 3 on."""
+"""Adds a job's name, series, labels and other descriptive fields to its entries."""

@@ -1,4 +1,4 @@
-"""Tracks each job's action requests, and the rerun that each request started (fold version 3).
+"""Tracks each job's action requests, and the rerun that each request started.
 
 The requests are a separate state item, so that the fold can find a finished job by a request ID without decoding the
 job.

@@ -17,7 +17,7 @@ from finality.core.jobs.outcome import judge, outcome_of
 from finality.core.jobs.serialize_job import text
 from finality.core.jobs.unmet_requirements import missed_deadline
 from finality.core.log.cross_run_evidence import Finding, Findings
-from finality.features.alerts.version_4_attempts.reports import FOLD_VERSION, Reports, time_of
+from finality.features.alerts.version_4_attempts.reports import Reports, time_of
 from finality.index.miss_definition import miss_cause
 from finality.index.runs import StoredRun
 from finality.index.timeline.adapter.time_limits import missed_limit
@@ -34,7 +34,7 @@ def last_result(
     """Return the last success or miss before a run's latest attempt, and its error message."""
     attempts = run.attempts or 1
     starts = reports.starts(attempts)
-    job = Job(run.job, contract, is_v4=True)
+    job = Job(run.job, contract)
     if FINISH_METRIC in run.metrics:
         _merge(job, [Event(metrics={FINISH_METRIC: run.metrics[FINISH_METRIC]})], run)
     is_complete = reports.is_complete and _has_first_report(run, reports)
@@ -62,7 +62,7 @@ def last_result(
 def _merge(job: Job, events: list[Event], run: StoredRun) -> None:
     for event in events:
         may_be_fenced = bool(event.holder) and "LEASE_LOST" in run.marks
-        job.merge(event, time_of(event), not may_be_fenced, FOLD_VERSION)
+        job.merge(event, time_of(event), not may_be_fenced, is_single=True)
 
 
 def _has_first_report(run: StoredRun, reports: Reports) -> bool:

@@ -8,7 +8,6 @@ from finality.core.event import ENDED, Event, encode_event
 from finality.core.jobs.job import NO_TIME, OrderKey, order_key
 from finality.index.timeline.adapter.version_4.attempt_metrics import is_attempt_metric
 
-FOLD_VERSION = 4
 _MAX_BYTES = 256_000  # for a run's endings, and again for its other events
 
 
@@ -67,7 +66,7 @@ def time_of(event: Event) -> int:
 
 def order_of(event: Event) -> OrderKey:
     """Return the key by which the state machine orders an event among those of its job."""
-    return order_key(event, time_of(event), FOLD_VERSION)
+    return order_key(event, time_of(event))
 
 
 def _attempt_at(event: Event, starts: dict[int, int], attempts: int) -> int:
