@@ -18,7 +18,7 @@ from finality.core.event import decode_event, encode_event
 from finality.core.hashing import encode
 from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.jobs.fold import Fold
-from finality.core.log.genesis import Genesis, Parameters, Voters
+from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters
 from finality.core.records import COMMAND, HISTORY, KIND, TICK, Record
 from finality.features.contracts.stored_runs import Effort
 from finality.features.contracts.suggest import suggest_from_events
@@ -165,9 +165,9 @@ def with_validator(reports, documents):
 class Site:
     """Ingest and the fold of one partition. counts: those of ingest. entries: all that the fold has made."""
 
-    def __init__(self, documents, now, version=5):
+    def __init__(self, documents, now):
         voters = (Voters(1, "primary", ("r1",)),)
-        self.fold = Fold(Genesis(1, str(now * SECOND), "n", Parameters(), 1, "primary", voters, version))
+        self.fold = Fold(Genesis(1, str(now * SECOND), "n", Parameters(), 1, "primary", voters, FOLD_VERSION))
         self.counts = Counter()
         self.entries = []
         self._position = 1

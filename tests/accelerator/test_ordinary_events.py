@@ -33,16 +33,15 @@ def contracts_for(reporter):
     return documents
 
 
-@pytest.mark.parametrize("version", [4, 5])
 @pytest.mark.parametrize("is_import", [False, True], ids=["live", "import"])
 @pytest.mark.parametrize("reporter", [final_pings, pings, wrapper, lineage, airflow])
-def test_few_events_fall_back_to_python(reporter, is_import, version):
+def test_few_events_fall_back_to_python(reporter, is_import):
     documents = contracts_for(reporter)
     reports = reports_of(reporter, hourly_runs(SERIES, HOURS, HOURS))
 
     def run():
         now = reports[-1].time + 86_400 if is_import else reports[0].time - 60
-        site = Site(documents, now, version)
+        site = Site(documents, now)
         if is_import:
             site.import_history(reports, now)
         else:

@@ -40,6 +40,7 @@ from finality.redis.read_model_store import _arguments
 from finality.workers.projector import Projector, ProjectorOptions
 from support.histories.drawn import HOME
 from support.histories.retried_runs import retried_history
+from support.histories.verifier_log import verifier_log
 
 EFFORT = int(os.environ.get("FINALITY_EFFORT", "0")) or 1
 SEEDS = range(12 * EFFORT)
@@ -80,7 +81,7 @@ def certified(history, seed):
 
 
 def history_of(seed):
-    return retried_history(seed)[0] if seed % 3 == 0 else plain_history(seed, version=3 + seed % 4)
+    return retried_history(seed)[0] if seed % 3 == 0 else plain_history(seed)
 
 
 def with_odd_entries(genesis, log, rng):
@@ -184,7 +185,7 @@ def test_readers_get_the_same_entries_records_and_rows(seed):
 @pytest.mark.parametrize("version", [5, 6])
 def test_a_standby_publishes_the_same_records_whose_ids_have_a_hash_from_version_6(version):
     history = plain_history(1, version=version)
-    log = certified(history, 1)
+    log = verifier_log(history)
     copy = [replace(record, headers=((COPY, b"%d 0" % place),)) for place, record in enumerate(log, 1)]
     standby = HOME._replace(site="dr")
     chains = {entry.number: entry.chain for entry in entries_in(history.genesis, log)[0]}

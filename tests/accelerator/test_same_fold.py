@@ -68,34 +68,29 @@ def compare(history: History, rng: Random) -> tuple[int, int]:
 
 @pytest.mark.parametrize("first", [round_ * 60 + part for round_ in ROUNDS for part in (0, 30)])
 def test_random_histories_fold_identically(first):
-    counts = [
-        compare(plain_history(seed, version=(2, 3, 4, 4, 5, 5)[seed % 6]), Random(seed))
-        for seed in range(first, first + 30)
-    ]
+    counts = [compare(plain_history(seed), Random(seed)) for seed in range(first, first + 30)]
     accelerated, fallbacks = map(sum, zip(*counts, strict=True))
     assert min(accelerated, fallbacks) > (accelerated + fallbacks) / 5
 
 
 @pytest.mark.parametrize("first", [round_ * 40 for round_ in ROUNDS])
-def test_histories_with_the_rules_of_version_4(first):
+def test_histories_with_limits_imports_and_reruns(first):
     counts = [compare(timed_history(seed)[0], Random(seed)) for seed in range(first, first + 40)]
     accelerated, fallbacks = map(sum, zip(*counts, strict=True))
     assert accelerated > fallbacks / 10
 
 
 @pytest.mark.parametrize("first", [round_ * 20 for round_ in ROUNDS])
-def test_histories_with_the_rules_of_version_5(first):
+def test_histories_with_many_attempts(first):
     seeds = range(first, first + 20)
     counts = [compare(retried_history(seed)[0], Random(seed)) for seed in seeds]
-    counts += [compare(timed_history(seed, version=5)[0], Random(seed)) for seed in seeds]
     accelerated, fallbacks = map(sum, zip(*counts, strict=True))
     assert accelerated > fallbacks / 20
 
 
-@pytest.mark.parametrize("version", [4, 5])
 @pytest.mark.parametrize("first", [round_ * 40 for round_ in ROUNDS])
-def test_histories_of_scheduled_and_imported_runs(first, version):
-    counts = [compare(scheduled_history(seed, version=version), Random(seed)) for seed in range(first, first + 40)]
+def test_histories_of_scheduled_and_imported_runs(first):
+    counts = [compare(scheduled_history(seed), Random(seed)) for seed in range(first, first + 40)]
     accelerated, fallbacks = map(sum, zip(*counts, strict=True))
     assert accelerated > fallbacks
 
@@ -109,7 +104,7 @@ def damaged(value: bytes, rng: Random) -> bytes:
 def test_damaged_events_are_read_or_rejected_alike(first):
     for seed in range(first, first + 20):
         rng = Random(seed)
-        history = plain_history(seed, version=3 + seed % 3)
+        history = plain_history(seed)
         records = [
             replace(row, value=damaged(row.value, rng)) if (KIND, EVENT) in row.headers else row
             for row in history.records
@@ -117,11 +112,10 @@ def test_damaged_events_are_read_or_rejected_alike(first):
         compare(History(history.genesis, records), rng)
 
 
-@pytest.mark.parametrize("version", [3, 4, 5])
 @pytest.mark.parametrize("seed", ROUNDS)
-def test_a_damaged_item_never_gives_the_saved_digest(seed, version):
+def test_a_damaged_item_never_gives_the_saved_digest(seed):
     rng = Random(seed)
-    history = plain_history(seed, 120, version=version)
+    history = plain_history(seed, 120)
     replica = Replica(history.genesis, 0, HOME)
     for record in history.all:
         replica.feed(record)

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from finality.core.event import Event, encode_event
 from finality.core.log.accept_blocks import Leader, VoterRow, encode_log_record
-from finality.core.log.genesis import Genesis, Parameters, Voters, encode_genesis
+from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters, encode_genesis
 from finality.core.quorum.replica import Replica
 from finality.core.records import BLOCK, KIND, LEADER, TICK, Record
 from finality.sources.reading.times import iso
@@ -106,7 +106,7 @@ def _written(events: Sequence[Event]) -> list[EncodedEvent]:
 def _log(contracts: Sequence[object], events: Sequence[EncodedEvent]) -> Log:
     """The input, in packs with a tick before each, and the blocks that one voter certifies for it."""
     voters = (Voters(1, HOME.site, ("r1",)),)
-    genesis = encode_genesis(Genesis(1, "0", "bench", Parameters(log_time="ticks"), 1, HOME.site, voters, 3))
+    genesis = encode_genesis(Genesis(1, "0", "bench", Parameters(log_time="ticks"), 1, HOME.site, voters, FOLD_VERSION))
     inputs = [*initial_records(genesis), *(command(number, one) for number, one in enumerate(contracts, 1))]
     for event, pack in zip(events[::_PACK], pack_records(events, _PACK), strict=True):
         tick = json.dumps({"at": json.loads(event.value).get("at", "0")}).encode()

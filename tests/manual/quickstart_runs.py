@@ -28,7 +28,7 @@ from manual.pages import fenced
 from support.api.alert_routes import alert_routes
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase
-from support.api.recurring_jobs import SITE, current_fold
+from support.api.recurring_jobs import SITE
 from support.histories.borg_history import encoded_event
 
 
@@ -54,8 +54,7 @@ def served_run(folder: Path, *, is_rerun: bool) -> Iterator[str]:
     gate.now = time.time_ns()
     routes = [session_routes(gate.gate), alert_routes(gate.gate, gate.gate.notes)]
     given = {"contracts": lambda: [Applied(contract, 1)], "noted": gate.gate.notes, "sites": lambda timeout_s: [SITE]}
-    with current_fold():
-        case = ApiCase(folder, clock + events, 1, routes, msgspec.yaml.decode(text.replace("{on:", '{"on":')), **given)
+    case = ApiCase(folder, clock + events, 1, routes, msgspec.yaml.decode(text.replace("{on:", '{"on":')), **given)
     with closing(case), closing(gate.gate):
         # The run's blocks follow the leader's record and the two blocks that set the clock.
         case.records = [msgspec.structs.replace(row, timestamp=(start + row.offset - 3) * 1000) for row in case.records]

@@ -25,7 +25,7 @@ SAMPLED_ORDERS = 40
 
 def result(spec, reports, rng):
     """The run's last outcome once it is quiet and an operator has closed what still hangs."""
-    part = LongPartition(spec, 6)
+    part = LongPartition(spec)
     deliver(part, reports, rng)
     let_timers_fire(part)
     part.command(op="close", job=JOB)

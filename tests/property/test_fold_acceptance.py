@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from finality.core.hashing import chain_next
 from finality.core.log.accept_blocks import Block, BlockRow, EpochProof, VoterRow, encode_log_record
 from finality.core.log.accept_input import Home, InputTip, accept_input
+from finality.core.log.genesis import FOLD_VERSION
 from finality.core.quorum.replica import Replica
 from finality.core.records import COMMAND, EVENT, GENESIS, KIND, Record
 from finality.verify.refold import Refold
@@ -106,7 +107,7 @@ def test_every_reason_of_input_acceptance_is_reached() -> None:
 class Reading:
     """A fast and a slow reader of one partition, fed alike and compared after each log record."""
 
-    def __init__(self, home: Home, fold: int = 1) -> None:
+    def __init__(self, home: Home, fold: int = FOLD_VERSION) -> None:
         genesis = two_sites(fold)
         self.fast = Replica(genesis, 0, home)
         self.slow = Refold(genesis, 0, *home)
@@ -139,7 +140,7 @@ class Reading:
             {"quorum": 2, "site": "primary", "voters": voters},
             {"quorum": 2, "site": "dr", "voters": ["d1", "d2"]},
         ]
-        fold = rng.choice((1, 1, 1, 2))  # there is no way back from the greater one
+        fold = rng.choice((6, 6, 6, FOLD_VERSION))  # there is no way back from the greater one
         body = rng.choice(({"op": "voters", "sites": sites}, {"op": "fold", "fold": fold}))
         state = self.fast.fold.state
         place = {"epoch": state.control_epoch, "number": state.control_number + 1}
@@ -175,7 +176,7 @@ class Reading:
 
 def play(rng: Random, home: Home, steps: int) -> Reading:
     """A random life of a partition's log at a site, with faults."""
-    reading = Reading(home, rng.choice((1, 2)))
+    reading = Reading(home, 6)
     actions = (_write, _write, _write, _fault, _fault, _lead, _lead_badly, _again, _events, _forge, _switch, _junk)
     for _ in range(steps):
         rng.choice(actions)(reading, rng)

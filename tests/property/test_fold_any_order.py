@@ -22,7 +22,7 @@ from support.histories.effort import search_settings
 
 TIMELESS = HistoryOptions(timeless=True, records=24)
 WHEN = ("amends", "class", "kind", "marks", "time")  # when and how it was said, not what
-DESCRIBING = ("labels", "message", "metrics", "name", "parent", "series", "slot", "url")
+DESCRIBING = ("attempt_history", "labels", "message", "metrics", "name", "parent", "series", "slot", "url")
 
 
 def effective(history: History, records: list[Record]) -> dict[str, dict[str, Any]]:

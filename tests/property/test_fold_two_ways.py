@@ -5,7 +5,6 @@ They share no module but the one that binds the CEL library, so an error has to 
 
 from __future__ import annotations
 
-import json
 import random
 
 import pytest
@@ -13,7 +12,6 @@ from hypothesis import given
 
 from finality.core.log.accept_input import Home
 from finality.core.quorum.replica import Replica
-from finality.core.records import COMMAND, KIND, Record
 from finality.verify.refold import Refold
 from support.histories.drawn import HOME, History, HistoryOptions, build, histories
 from support.histories.effort import search_settings
@@ -54,32 +52,6 @@ def test_fast_and_slow_agree_on_every_record(history: History) -> None:
 @given(histories(HistoryOptions(plain=True, records=60)))
 def test_fast_and_slow_agree_on_plain_events(history: History) -> None:
     compare(history)
-
-
-def switched(history: History, version: int, place: int) -> History:
-    """The history starting on `version`, with a switch to version 3 in place of the record at `place`."""
-    start = json.dumps(json.loads(history.genesis) | {"fold_version": version}, sort_keys=True, separators=(",", ":"))
-    kept = [row for row in history.records if not (row.value or b"").endswith(b'"fold": 3, "op": "fold"}')]
-    before = History(start.encode(), kept[:place])
-    replica = Replica(before.genesis, 0, HOME)
-    for record in before.all:
-        replica.feed(record)
-    state = replica.fold.state
-    command = {"epoch": state.control_epoch, "fold": 3, "number": state.control_number + 1, "op": "fold"}
-    switch = Record(0, 0, None, json.dumps(command).encode(), ((KIND, COMMAND),))
-    replica.feed(switch)
-    assert state.fold_version == 3
-    return History(before.genesis, [*before.records, switch, *kept[place + 1 :]])
-
-
-@pytest.mark.slow(also_in_python=True)
-@pytest.mark.parametrize("seed", range(4))
-def test_fast_and_slow_agree_for_any_switch_point_to_version_3(seed: int) -> None:
-    rng = random.Random(seed)
-    history = build(rng, [rng.randrange(2**32) for _ in range(24)], HistoryOptions(plain=seed > 1, malformed=False))
-    records = [row for row in history.records if b'"op": "epoch"' not in (row.value or b"")]
-    for place in range(len(records)):
-        compare(switched(History(history.genesis, records), 1 + seed % 2, place), states_every=4)
 
 
 @pytest.mark.slow(also_in_python=True)

@@ -10,9 +10,9 @@ from support.histories.long_partition import MINUTE, SECOND, START, LongPartitio
 from support.histories.small_partition import JOB
 
 
-def hung_run(fold, queued_s, second_report):
+def hung_run(queued_s, second_report):
     """Return the seconds from the start of a run that hangs to its outcome, and that outcome."""
-    part = LongPartition({"deadline": "10m", "settle": "none"}, fold)
+    part = LongPartition({"deadline": "10m", "settle": "none"})
     created = START - queued_s * SECOND
     part.event("RUNNING", start=START, at=START)
     part.wait(SECOND)
@@ -28,20 +28,20 @@ def hung_run(fold, queued_s, second_report):
 
 @pytest.mark.parametrize("second_report", ["RUNNING", "PENDING"])
 @pytest.mark.parametrize(
-    ("fold", "queued_s", "expired_s"),
-    [(5, 90, 510), (5, 61, 539), (5, 60, 601), (5, 570, 62), (5, 3_600, 62), (4, 90, 601)],
+    ("queued_s", "expired_s"),
+    [(90, 510), (61, 539), (60, 601), (570, 62), (3_600, 62)],
 )
-def test_a_hung_run_expires_by_the_creation_that_a_later_report_names(fold, queued_s, expired_s, second_report):
-    assert hung_run(fold, queued_s, second_report)[0] == expired_s
+def test_a_hung_run_expires_by_the_creation_that_a_later_report_names(queued_s, expired_s, second_report):
+    assert hung_run(queued_s, second_report)[0] == expired_s
 
 
 def test_the_lateness_counts_from_that_creation():
-    _, entry = hung_run(5, 3_600, "RUNNING")
+    _, entry = hung_run(3_600, "RUNNING")
     assert entry["actual"]["deadline"] == "1h1m2s"
 
 
 def test_a_timer_that_is_nearly_due_gets_no_further_minute():
-    part = LongPartition({"deadline": "10m", "settle": "none"}, 5)
+    part = LongPartition({"deadline": "10m", "settle": "none"})
     part.event("RUNNING", start=START, at=START)
     part.wait(1)
     part.wait(590 * SECOND)
@@ -56,7 +56,7 @@ def test_the_implementations_agree_on_reports_of_any_age(seed, log_time):
     """`LongPartition` compares the entries after each record."""
     rng = Random(seed)
     spec = {"deadline": rng.choice(("40s", "3m", "10m")), "settle": rng.choice(("none", "30s"))}
-    part = LongPartition(spec, 5, log_time=log_time)
+    part = LongPartition(spec, log_time=log_time)
     for number in range(400):
         chances = {"at": 0.95, "created": 0.3, "start": 0.4}
         ages = {name: rng.choice((0, 5, 60, 61, 130, 900)) for name in chances if rng.random() < chances[name]}

@@ -42,7 +42,6 @@ def test_pack_folds_like_its_individual_events(seed: int) -> None:
         rng, [rng.randrange(2**32) for _ in range(50)], HistoryOptions(plain=seed % 2 == 0, malformed=False)
     )
     document = msgspec.json.decode(history.genesis)
-    document["fold_version"] = 2
     document["parameters"] |= {"digest_every": 1_000_000, "max_finished": 10**6, "memory": str(10**18)}
     history.genesis = msgspec.json.encode(document, order="sorted")
     alone = list(single_records(history.records))

@@ -50,7 +50,6 @@ def test_long_histories_continue_from_their_state(seed: int) -> None:
 
 def test_a_pack_whose_traces_header_is_null_is_read_alike() -> None:
     history = build(random.Random(0), [], HistoryOptions())
-    history.genesis = json.dumps({**json.loads(history.genesis), "fold_version": 2}).encode()
     headers = ((KIND, b"pack"), ("fn-src", b"t 0 0 0.0 ^0"), ("fn-steps", b"1"), ("fn-traces", None))
     history.records.append(Record(0, 0, None, b'{"job":"t/s/i/k/1"}\n{"job":"t/s/i/k/2"}', headers))
     compare(history, random.Random(0), 1)

@@ -119,6 +119,15 @@ class Verifier:
         return self._refold.state_items()
 
 
+class RestoredVerifier(Verifier):
+    """Continues from its own state items after each comparison of them, as it does from a saved state."""
+
+    def items(self):
+        refold = self._refold
+        refold.resume(refold.state_items(), refold.index, refold.chain, refold.input)
+        return refold.state_items()
+
+
 def compare(implementation, histories, traces):
     for name, history in histories.items():
         fold = implementation(history.genesis)
@@ -146,4 +155,6 @@ def test_versions_1_to_5_and_their_switches_keep_their_hashes_in_the_verifier(so
     histories = {}
     for seed, (first, last) in enumerate(switches, first_seed):
         histories |= histories_of(seed, last, first)
-    compare(Verifier, histories, released_traces(source, histories))
+    traces = released_traces(source, histories)
+    compare(Verifier, histories, traces)
+    compare(RestoredVerifier, histories, traces)

@@ -46,7 +46,5 @@ def test_both_folds_agree_on_boundary_values_of_each_field(field, known):
         events = [{"job": JOB, "at": "3", "phase": "PENDING"}] if known else []
         events.append({"job": JOB, "at": "7", "phase": "SUCCEEDED", "revision": "2", field: value})
         records = event_records([EncodedEvent(b"key", json.dumps(event).encode()) for event in events])
-        for version in (2, 3):
-            start = json.dumps(json.loads(genesis()) | {"fold_version": version}, sort_keys=True, separators=(",", ":"))
-            kinds |= compare(History(start.encode(), records))
+        kinds |= compare(History(genesis(), records))
     assert {"outcome", "rejected"} <= kinds

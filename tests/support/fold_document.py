@@ -37,7 +37,7 @@ def examples() -> str:
     part.event("FAILED", at=2, reason="OOM", word="Killed")
     part.event("SUCCEEDED", at=5, start=3)
     part.event("SUCCEEDED", "default/s/i/run/2", at=8)
-    part.event(at=1)
+    part.event("PENDING", at=1)
     part.event("DONE", "default/s/i/run/3")
     part.event("RUNNING", at=4)
     part.event("RUNNING", at=5)

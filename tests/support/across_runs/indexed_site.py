@@ -8,6 +8,7 @@ from pathlib import Path
 from finality.core.contracts.contract import Contract
 from finality.core.hashing import encode
 from finality.core.job_key import partition_of
+from finality.core.log.genesis import FOLD_VERSION
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.records import EVENT, EVIDENCE, TICK
 from finality.features.across_runs.evidence_sender import EvidenceSender
@@ -27,7 +28,7 @@ class IndexedSite:
 
     has_ticks = True
 
-    def __init__(self, file: Path, contracts: list[Contract], partitions: int = 2, fold: int = 3) -> None:
+    def __init__(self, file: Path, contracts: list[Contract], partitions: int = 2, fold: int = FOLD_VERSION) -> None:
         self._contracts = contracts
         self.parts = [Partition(None, fold) for _ in range(partitions)]
         for part in self.parts:

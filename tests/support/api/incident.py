@@ -15,7 +15,6 @@ from finality.runtime.telemetry.http_endpoints import Address
 from support.api.alert_routes import alert_routes
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase
-from support.api.recurring_jobs import current_fold
 from support.histories.borg_history import encoded_event
 from support.histories.planted_causes import SECOND, START, planted_runs
 
@@ -88,8 +87,7 @@ def incident_events(zero: int = START + 1_000, kind: str = "midway") -> list[Eve
 
 def incident_case(folder: Path, events: list[Event], **what: Any) -> ApiCase:
     """The API on an index that the real fold filled."""
-    with current_fold():
-        case = ApiCase(folder, map(encoded_event, events), len(events), contract=CONTRACT, **what)
+    case = ApiCase(folder, map(encoded_event, events), len(events), contract=CONTRACT, **what)
     known = case.entries()
     case.entries = lambda: known  # type: ignore[method-assign]
     case.read()

@@ -14,7 +14,7 @@ from support.api.alert_case import MINUTE, AlertCase
 from support.api.alert_routes import alert_routes
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase
-from support.api.recurring_jobs import CONTRACT, SITE, current_fold
+from support.api.recurring_jobs import CONTRACT, SITE
 from support.histories.borg_history import encoded_event
 from support.web.alert_receivers import Fault
 
@@ -54,8 +54,7 @@ def served_open_incident(folder):
     gate.now = time.time_ns()
     routes = [session_routes(gate.gate), alert_routes(gate.gate, gate.gate.notes)]
     given = {"sites": lambda timeout_s: [SITE], "noted": gate.gate.notes}
-    with current_fold():
-        case = ApiCase(folder, _events(gate.now), 1, routes, CONTRACT | {"spec": SPEC}, **given)
+    case = ApiCase(folder, _events(gate.now), 1, routes, CONTRACT | {"spec": SPEC}, **given)
     with closing(case):
         case.read()
         _notify(case.jobs, gate)

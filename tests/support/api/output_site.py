@@ -22,7 +22,6 @@ from finality.sources.event_rules import RuleSettings
 from support.api.alert_routes import alert_routes
 from support.api.api_case import CONTRACT, ApiCase
 from support.api.intake_case import IntakeCase
-from support.api.recurring_jobs import current_fold
 from support.histories.borg_history import encoded_event
 from support.waiting import until
 
@@ -76,9 +75,8 @@ class OutputSite:
         folder = self.folder / f"index-{next(self._numbers)}"
         folder.mkdir()
         context = Context(sites={}, run_output=self.options)
-        with current_fold():
-            events = map(encoded_event, self.intake.events)
-            self.case = ApiCase(folder, events, 1, (), self._contract, context=lambda: context, noted=self._notes)
+        events = map(encoded_event, self.intake.events)
+        self.case = ApiCase(folder, events, 1, (), self._contract, context=lambda: context, noted=self._notes)
         self.case.app.register(alert_routes(self.case))
         self.case.app.register(session_routes(self.intake.access.gate))
         self.case.read()

@@ -10,17 +10,15 @@ import sys
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, closing, contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from unittest.mock import patch
 
 import msgspec
 
 from finality.api.access.session_routes import session_routes
 from finality.api.http.serve import Server
 from finality.core.contracts.read_yaml import load_contract
-from finality.core.log.genesis import FOLD_VERSION, decode_genesis, encode_genesis
 from finality.features.alerts.alert_state import ALERT, StoredAlert
 from finality.features.alerts.problem import Problem
 from finality.features.contracts.apply import Applied
@@ -31,8 +29,7 @@ from finality.settings import Context
 from support.api.alert_routes import alert_routes
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase
-from support.histories import log_history
-from support.histories.borg_history import encoded_event, genesis
+from support.histories.borg_history import encoded_event
 
 CONTRACT = {
     "apiVersion": "finality.dev/v1alpha1",
@@ -49,12 +46,6 @@ CONTRACT = {
 }
 SITE = {"site": "primary", "role": "active", "epoch": 1}
 SITE |= {name: [] for name in ("voters", "partitions", "alerts", "debts", "unreachable")}
-
-
-def current_fold() -> AbstractContextManager[object]:
-    """In this context, `certified_log` uses the newest fold version, whose entries describe their jobs."""
-    current = encode_genesis(msgspec.structs.replace(decode_genesis(genesis()), fold_version=FOLD_VERSION))
-    return patch.object(log_history, "genesis", lambda: current)
 
 
 def _open_alerts(gate: GateCase) -> None:
@@ -79,8 +70,7 @@ def served_series(folder: Path, port: int = 0) -> Iterator[str]:
     given = {"contracts": lambda: [Applied(contract, 1)], "noted": gate.gate.notes}
     receivers = {"on-call": ReceiverOptions(kind="slack", url="http://127.0.0.1:9/slack")}
     given["context"] = lambda: Context(sites={}, alerts=AlertOptions(receivers=receivers))
-    with current_fold():
-        case = ApiCase(folder, events, 1, routes, CONTRACT, sites=lambda timeout_s: [SITE], **given)
+    case = ApiCase(folder, events, 1, routes, CONTRACT, sites=lambda timeout_s: [SITE], **given)
     with closing(case):
         known = case.entries()
         case.entries = lambda: known  # type: ignore[method-assign]

@@ -14,7 +14,6 @@ from finality.features.actions.known_actions import ACTIONS, LOADED, KnownAction
 from finality.features.actions.request_history import ORDER, Approval, Done
 from support.api.api_case import CONTRACT, ApiCase
 from support.api.gate_case import GateCase
-from support.api.recurring_jobs import current_fold
 from support.histories.borg_history import encoded_event
 from support.histories.long_partition import MINUTE
 from support.histories.small_partition import Partition
@@ -32,7 +31,7 @@ class RerunChain:
         self.gate.now = time.time_ns()
         self.asked: list[CommandRecord] = []
         self._events: list[Event] = []
-        self._part = Partition(fold=3, log_time="events")
+        self._part = Partition(log_time="events")
         self._part.command(op="contract", document=_DOCUMENT)
         self._at = self.gate.now - 20 * MINUTE
         self.reruns = [f"acme/kubernetes/prod/job/{name}" for name in ("a001", "a002")]
@@ -47,8 +46,7 @@ class RerunChain:
         known = KnownActions({"acme": {"rerun-job": KnownAction(1_800)}})
         self.gate.gate.put_note(ACTIONS.kind, LOADED, msgspec.to_builtins(known))
         given = {"noted": self.gate.gate.notes, "say": self.gate.gate.put_note, "rerun": self.asked.append}
-        with current_fold():
-            self.case = ApiCase(folder, map(encoded_event, self._events), 1, (), _DOCUMENT, **given)
+        self.case = ApiCase(folder, map(encoded_event, self._events), 1, (), _DOCUMENT, **given)
         self.case.read()
 
     def _run(self, job: str, ending: str, **fields: Any) -> None:

@@ -8,7 +8,6 @@ import msgspec
 
 from finality.core.event import Event
 from support.api.api_case import CONTRACT, ApiCase
-from support.api.recurring_jobs import current_fold
 from support.histories.borg_history import encoded_event
 from support.histories.long_partition import MINUTE, START
 
@@ -36,5 +35,4 @@ def retried_runs(folder: Path) -> ApiCase:
         *[event for number in range(2, 14) for event in _attempt(MANY, number, "CANCELLED")],
     ]
     events.sort(key=lambda event: int(event.at))
-    with current_fold():
-        return ApiCase(folder, map(encoded_event, events), 1, (), CONTRACT)
+    return ApiCase(folder, map(encoded_event, events), 1, (), CONTRACT)

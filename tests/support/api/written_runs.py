@@ -10,6 +10,7 @@ from typing import Any
 import msgspec
 
 from finality.core.contracts.contract import Contract
+from finality.core.log.genesis import FOLD_VERSION
 from finality.index.packed_entries import unpack
 from finality.index.run_merging import decode_run
 from finality.index.tables import connect, open_tables
@@ -39,7 +40,7 @@ def change_of_entry(entry: dict[str, Any], number: int, partition: int = 0) -> C
 class Versions:
     """Stands in for `SplitLabels`."""
 
-    def __init__(self, contracts: list[Contract], fold: int = 4) -> None:
+    def __init__(self, contracts: list[Contract], fold: int = FOLD_VERSION) -> None:
         self._contracts = {contract.version: contract for contract in contracts}
         self._fold = fold
 

@@ -18,7 +18,7 @@ import msgspec
 from finality.core.event import Event, encode_event
 from finality.core.hashing import encode
 from finality.core.log.accept_input import Home
-from finality.core.log.genesis import Genesis, Parameters, Voters, encode_genesis
+from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters, encode_genesis
 from finality.core.log.packs import Pack, encode_pack
 from finality.core.quorum.replica import Replica
 from finality.core.records import COMMAND, EVENT, GENESIS, KIND, SOURCE, Coordinate, Record, SourceMark, encode_source
@@ -78,7 +78,7 @@ def encoded_event(event: Event) -> EncodedEvent:
     return EncodedEvent(event.job.encode(), encode_event(event))
 
 
-def genesis(log_time: str = "events", fold_version: int = 1, **more: object) -> bytes:
+def genesis(log_time: str = "events", fold_version: int = FOLD_VERSION, **more: object) -> bytes:
     """A genesis with one partition and one voter, under which finished jobs are never forgotten."""
     parameters = msgspec.convert({"log_time": log_time, "memory": str(3650 * 86_400 * 10**9), **more}, Parameters)
     sites = (Voters(1, "primary", ("r1",)), Voters(1, "dr", ("r1",)))

@@ -7,6 +7,8 @@ from dataclasses import dataclass
 from random import Random
 from typing import Any
 
+from finality.core.log.genesis import FOLD_VERSION
+
 PREDICATES = (
     *("rows > 1", "has(metrics.rows) && metrics.rows < 3", "run_time_ms >= 0", "phase == 'SUCCEEDED'"),
     *("labels.team == 'red'", "name.matches('^n[0-9]')", "!fenced", "attempts < 3 || parts > 1", "size(labels) > 0"),
@@ -28,7 +30,7 @@ class HistoryOptions:
     malformed: bool = True
     records: int = 40
     described: float = 1.0
-    fold: int = 3
+    fold: int = FOLD_VERSION
 
 
 @dataclass(frozen=True)

@@ -13,7 +13,7 @@ from support.command import faults_of
 from support.histories.logs import two_sites
 from support.histories.parted import MemoryPartition, TwoSites
 
-GENESIS_VALUE = two_sites(2)
+GENESIS_VALUE = two_sites()
 
 
 def forked(copied: int = 2) -> TwoSites:

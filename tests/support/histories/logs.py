@@ -10,7 +10,7 @@ from typing import Any
 from finality.core.hashing import chain_next, encode
 from finality.core.log.accept_blocks import Block, EpochProof, Leader, LogTip, VoterRow, encode_log_record
 from finality.core.log.accept_input import Home
-from finality.core.log.genesis import Genesis, Parameters, Voters, encode_genesis
+from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters, encode_genesis
 from finality.core.quorum.replica import Replica
 from finality.core.records import COMMAND, COPY, EVENT, GENESIS, KIND, TICK, Headers, Record
 
@@ -19,7 +19,7 @@ DR = Home("dr", 1)
 VOTERS = {"primary": ("p1", "p2", "p3"), "dr": ("d1", "d2", "d3")}
 
 
-def two_sites(fold: int = 1) -> bytes:
+def two_sites(fold: int = FOLD_VERSION) -> bytes:
     """A genesis with three voters at each of two sites."""
     sites = tuple([Voters(2, site, voters) for site, voters in VOTERS.items()])
     parameters = Parameters(digest_every=4, settle="0", log_time="events")

@@ -7,7 +7,7 @@ from typing import Any
 
 from finality.core.jobs.fold import Fold
 from finality.core.jobs.state import State
-from finality.core.log.genesis import encode_genesis
+from finality.core.log.genesis import FOLD_VERSION, encode_genesis
 from finality.verify.refold.state_machine import Folding
 from support.histories.small_partition import Partition
 
@@ -30,7 +30,7 @@ class LongPartition(Partition):
     In events mode, two jobs of the source `clock` advance log time, and every record is followed by a digest.
     """
 
-    def __init__(self, contract: dict[str, Any] | None = None, fold: int = 3, **parameters: Any) -> None:
+    def __init__(self, contract: dict[str, Any] | None = None, fold: int = FOLD_VERSION, **parameters: Any) -> None:
         self.is_ticking = parameters.get("log_time", "ticks") == "ticks"
         super().__init__(None, fold, **({} if self.is_ticking else {"digest_every": 1}), **parameters)
         self.second = Folding(json.loads(encode_genesis(self.genesis)))

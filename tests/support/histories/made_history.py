@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from finality.core.log.accept_blocks import Leader, VoterRow, encode_log_record
 from finality.core.log.accept_input import Home
-from finality.core.log.genesis import Genesis, Parameters, Voters, encode_genesis
+from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters, encode_genesis
 from finality.core.quorum.replica import Replica
 from finality.core.records import BLOCK, EVENT, GENESIS, KIND, LEADER, SOURCE, Coordinate, Record, SourceMark
 from finality.core.records import encode_source as encode
@@ -25,6 +25,7 @@ GENESIS_VALUE = encode_genesis(
         1,
         "here",
         (Voters(1, "here", ("r1",)),),
+        FOLD_VERSION,
     )
 )
 VOTERS = (VoterRow("r1", "boot"),)

@@ -6,7 +6,7 @@ import json
 from typing import Any
 
 from finality.core.jobs.fold import Fold
-from finality.core.log.genesis import Genesis, Parameters, Voters
+from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters
 from finality.core.records import COMMAND, EVENT, TICK, Headers
 
 BASE = {"apiVersion": "finality.dev/v1alpha1", "kind": "StatefulJob"}
@@ -19,7 +19,7 @@ class Partition:
     fold: the fold version. entries: all entries so far, as dictionaries.
     """
 
-    def __init__(self, contract: dict[str, Any] | None = None, fold: int = 1, **parameters: Any) -> None:
+    def __init__(self, contract: dict[str, Any] | None = None, fold: int = FOLD_VERSION, **parameters: Any) -> None:
         sites = (Voters(1, "primary", ("r1",)), Voters(1, "dr", ("d1",)))
         fields = {"digest_every": 10**6, "settle": "0", **parameters}
         self.genesis = Genesis(
@@ -51,7 +51,7 @@ class Partition:
     def event(self, phase: str = "", job: str = JOB, **fields: Any) -> list[dict[str, Any]]:
         """Fold an event. Its times may be given as numbers."""
         event = {"job": job, "phase": phase, **fields}
-        for name in ("at", "start", "end", "created", "revision", "slot"):
+        for name in ("at", "start", "end", "created", "revision", "slot", "stored"):
             if name in event:
                 event[name] = str(event[name])
         return self.record(EVENT, json.dumps(event).encode())

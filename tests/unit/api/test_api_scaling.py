@@ -38,7 +38,8 @@ def ended(tenant: str, number: int, phase: str) -> EncodedEvent:
     return EncodedEvent(key.encode(), msgspec.json.encode(event))
 
 
-EVENTS = [ended(tenant, number, phase) for number, phase in enumerate(PHASES * 20) for tenant in ("acme", "umbra")]
+EVENTS = [ended("umbra", 0, "RUNNING")]  # Log time jumps to the first event only if a second job confirms it.
+EVENTS += [ended(tenant, number, phase) for number, phase in enumerate(PHASES * 20) for tenant in ("acme", "umbra")]
 
 
 @pytest.fixture(scope="module")

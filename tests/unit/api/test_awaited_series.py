@@ -9,7 +9,6 @@ from finality.api.caller_identity import Principal
 from finality.core.contracts.read_yaml import load_contract
 from finality.features.contracts.apply import Applied
 from support.api.api_case import ApiCase
-from support.api.recurring_jobs import current_fold
 from support.histories.borg_history import EncodedEvent
 
 DAILY = {"cron": "0 3 * * *"}
@@ -31,10 +30,7 @@ def client(tmp_path):
     contracts = [Applied(load_contract(text, "contract")[0], 1) for text in texts]
     key = "acme/canonical/prod/run/1"
     event = {"at": "1772000000000000000", "job": key, "phase": "SUCCEEDED", "series": "load"}
-    with current_fold():
-        case = ApiCase(
-            tmp_path, [EncodedEvent(key.encode(), json.dumps(event).encode())], 1, contracts=lambda: contracts
-        )
+    case = ApiCase(tmp_path, [EncodedEvent(key.encode(), json.dumps(event).encode())], 1, contracts=lambda: contracts)
     case.principals["umbra"] = Principal("u", "reader", frozenset({"umbra"}))
     with closing(case), case.client() as client:
         case.read()

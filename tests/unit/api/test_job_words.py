@@ -11,7 +11,6 @@ from finality.api.change_feed import ChangeFeed
 from finality.api.http.job_responses import job_of_change
 from finality.api.operations.monitors import _past_miss
 from support.api.api_case import ApiCase
-from support.api.recurring_jobs import current_fold
 from support.api.written_runs import change_of_entry, run_entry
 from support.histories.borg_history import EncodedEvent
 
@@ -38,8 +37,7 @@ def test_a_stream_hides_all_that_is_derived_from_redacted_text():
 @pytest.fixture
 def case(tmp_path):
     event = {"job": JOB, "series": "load", "phase": "FAILED", "at": "1772000000000000000", **TEXT}
-    with current_fold():
-        case = ApiCase(tmp_path, [EncodedEvent(JOB.encode(), json.dumps(event, sort_keys=True).encode())], 1)
+    case = ApiCase(tmp_path, [EncodedEvent(JOB.encode(), json.dumps(event, sort_keys=True).encode())], 1)
     with closing(case):
         case.read()
         yield case

@@ -20,15 +20,14 @@ from finality.index import follow_log, job_index
 from finality.lab.example_jobs import recurring_events
 from finality.settings import Context
 from finality.site import log_reader
-from support.api.recurring_jobs import CONTRACT, current_fold
+from support.api.recurring_jobs import CONTRACT
 from support.api.written_runs import T0
 from support.histories.borg_history import HOME, encoded_event
 from support.histories.log_history import MemoryLog, certified_log
 
 
 def test_only_series_whose_latest_run_failed_are_failing(monkeypatch: pytest.MonkeyPatch) -> None:
-    with current_fold():
-        genesis, log = certified_log(map(encoded_event, recurring_events(T0)), 1, CONTRACT)
+    genesis, log = certified_log(map(encoded_event, recurring_events(T0)), 1, CONTRACT)
     site = SimpleNamespace(name="primary", context=Context(sites={}), home=HOME, names=Names(), kafka=None)
     site.genesis_value, site.genesis, site.is_mirrored = genesis, decode_genesis(genesis), False
     site.reader = lambda *_: MemoryLog(log)

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from finality.core.log.genesis import FOLD_VERSION
 from finality.core.records import (
     CAUSE,
     COMMAND,
@@ -89,7 +90,8 @@ def test_a_lease_rejects_grants_and_events_of_another_holder() -> None:
             },
             "NO_MAJORITY",
         ),
-        ({"op": "fold", "fold": 1}, ""),
+        ({"op": "fold", "fold": FOLD_VERSION}, ""),
+        ({"op": "fold", "fold": 1}, "FOLD_VERSION_PASSED"),
         ({"op": "fold", "fold": 99}, "FOLD_VERSION_UNKNOWN"),
         ({"op": "namespace", "namespace": "drill-1"}, ""),
         ({"op": "namespace", "namespace": "Drill 1"}, "BAD_NAMESPACE"),

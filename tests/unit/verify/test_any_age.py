@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from aged.aged_history import HOME, AgedHistory, changed, run_of
 from finality.core.log.accept_blocks import first_tip
 from finality.core.log.accept_input import Home
-from finality.core.log.genesis import FOLD_VERSIONS, decode_genesis
+from finality.core.log.genesis import decode_genesis
 from finality.core.log.partition_copy import LogTail
 from finality.core.quorum.snapshot import Snapshot, Unreadable, snapshot_of
 from finality.core.records import COPY, KIND, SEED, Record
@@ -48,9 +48,8 @@ def test_a_complete_history_is_recomputed_from_the_genesis(history: AgedHistory)
     assert verdict["snapshots"] == len(history.snapshots) == 6
 
 
-@pytest.mark.parametrize("fold_version", FOLD_VERSIONS)
-def test_recomputation_starts_at_the_oldest_snapshot_that_the_input_continues(fold_version: int) -> None:
-    history = AgedHistory(fold_version)
+def test_recomputation_starts_at_the_oldest_snapshot_that_the_input_continues() -> None:
+    history = AgedHistory()
     second, third = (row.marker for row in history.snapshots[1:3])
     for input_from, start in ((second.offset, second), (second.offset + 1, second), (second.offset + 2, third)):
         wanted = [("chain", 1, start.index), ("recomputed", start.index + 1, history.entries)]

@@ -18,7 +18,3 @@ def test_memory_is_flat_after_the_first_month(mode: LogTimeMode) -> None:
     assert growth_of(sizes) < 1.12, sizes  # The 52 retired sources are 5% of so small a state.
     assert max(size.open_jobs for size in sizes) <= 11
     assert year.results == {"SATISFIED": JOBS * 99 // 100, "UNPROVEN STALE": JOBS // 100 - sizes[-1].open_jobs}
-
-
-def test_the_same_year_grows_without_bound_in_version_2() -> None:
-    assert growth_of(list(Year(JOBS // 6, fold=2, steps_a_day=1).run())) > 10

@@ -12,9 +12,9 @@ from support.histories.long_partition import HOUR, MINUTE, SECOND, START, LongPa
 JOB = key(1)
 
 
-def site(on="EXPIRED", fold=4, **spec):
+def site(on="EXPIRED", **spec):
     actions = [{"on": on, "action": "again", "budget": 2}]
-    return LongPartition({"settle": "5s", "deadline": "10m", "compensations": actions, **spec}, fold)
+    return LongPartition({"settle": "5s", "deadline": "10m", "compensations": actions, **spec})
 
 
 def wait(part, duration, behind=(), is_gap=False):
@@ -96,25 +96,18 @@ def test_run_waits_for_a_down_validator_and_is_marked_with_a_report_gap():
     assert (part.last(JOB)["outcome"], part.last(JOB)["marks"], requests(part)) == ("UNPROVEN", ["GAP_IN_REPORTS"], [])
 
 
-def test_older_versions_ignore_such_a_tick():
-    part = site(fold=3)
-    wait(part, HOUR)
-    assert part.state.log_time == part.second.log_time == START
-
-
-@pytest.mark.parametrize(("fold", "expired"), [(3, []), (4, [JOB])])
-def test_a_run_that_started_while_no_tick_was_written_keeps_its_deadline(fold, expired):
-    part = site(fold=fold)
+def test_a_run_that_started_while_no_tick_was_written_keeps_its_deadline():
+    part = site()
     part.event("RUNNING", JOB, at=part.time + MINUTE)
     part.time += 6 * MINUTE
     wait(part, 5 * MINUTE - SECOND)
     assert requests(part) == []
     wait(part, 2 * SECOND)
-    assert requests(part) == expired
+    assert requests(part) == [JOB]
 
 
 def test_a_run_that_ran_out_of_time_while_no_tick_was_written_expires_half_a_minute_later():
-    part = site(fold=4)
+    part = site()
     part.event("RUNNING", JOB, at=part.time + MINUTE)
     part.time += 20 * MINUTE
     wait(part, SECOND)
@@ -127,7 +120,7 @@ def test_a_run_that_ran_out_of_time_while_no_tick_was_written_expires_half_a_min
 @pytest.mark.parametrize("terms", [{"deadline": "2m"}, {"limits": {"runTime": "1m"}}])
 @pytest.mark.parametrize(("is_sent_late", "seconds"), [(False, 30), (True, 60)])
 def test_hung_run_with_unread_start_waits_less_than_one_sent_late(terms, is_sent_late, seconds):
-    part = LongPartition(terms, 4)
+    part = LongPartition(terms)
     wait(part, 5 * MINUTE, ["default/s"])
     part.event("RUNNING", JOB, start=START, at=START, **({"stored": str(part.time)} if is_sent_late else {}))
     wait(part, (seconds - 1) * SECOND)
@@ -141,7 +134,7 @@ HOURLY = {"cron": "0 * * * *"}
 
 def scheduled(on, settle, **expect):
     spec = {"settle": settle, "expect": HOURLY | expect, "compensations": [{"on": on, "action": "again"}]}
-    return LongPartition(spec if "finishBy" in expect else spec | {"deadline": "10m"}, 4)
+    return LongPartition(spec if "finishBy" in expect else spec | {"deadline": "10m"})
 
 
 def from_validator(part, **fields):

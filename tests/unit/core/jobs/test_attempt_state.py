@@ -1,4 +1,4 @@
-"""Under fold version 5, a job's timers follow every judgement, and every valid state can be loaded again."""
+"""A job's timers follow every judgement, and every valid state can be loaded again."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from support.histories.long_partition import SECOND, START, LongPartition
 
 
 def test_a_state_with_an_empty_split_can_be_restored():
-    part = LongPartition({"splitBy": []}, 5)
+    part = LongPartition({"splitBy": []})
     items = sorted(part.state.items())
     assert any(b"splitBy" in item for item in items)
     part.restart()
@@ -20,7 +20,7 @@ def test_a_job_that_a_lost_lease_decides_gets_its_outcome():
         "jobLease": {"ttl": "30s", "keepAlive": "10s", "longestStep": "10s"},
         "predicates": [{"name": "p", "cel": "fenced"}],
     }
-    part = LongPartition(spec, 5)
+    part = LongPartition(spec)
     part.event("SUCCEEDED", at=START, attempt=1, lease={"holder": "w", "op": "grant"})
     part.event("RUNNING", at=START + SECOND, attempt=2)
     let_timers_fire(part)

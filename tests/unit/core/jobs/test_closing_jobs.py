@@ -31,7 +31,8 @@ def test_a_closed_job_is_unproven_until_its_real_ending_amends_it() -> None:
 
 
 @pytest.mark.parametrize(
-    ("fields", "outcome"), [({"at": START + HOUR}, "SATISFIED"), ({"at": START + 2 * DAY}, "EXPIRED"), ({}, "UNPROVEN")]
+    ("fields", "outcome"),
+    [({"at": START + HOUR}, "SATISFIED"), ({"at": START + 2 * DAY}, "EXPIRED"), ({}, "SATISFIED")],
 )
 def test_closing_a_job_does_not_lift_its_deadline(fields: dict[str, Any], outcome: str) -> None:
     part = LongPartition({**AT_ONCE, "deadline": "1d"})
@@ -106,45 +107,31 @@ def test_a_quarantined_job_is_never_stale() -> None:
     assert ending(part) == ("open", ["QUARANTINED"])
 
 
-def test_silence_starts_after_a_stop_and_after_the_switch() -> None:
-    part = LongPartition(fold=2)
-    part.event("RUNNING", at=START)
-    part.days(40)
-    part.command(op="fold", fold=3)
+def test_silence_starts_after_a_stop() -> None:
+    part = LongPartition()
     part.event("RUNNING", key("backlog"))
     part.wait(40 * DAY)
     part.days(30)
-    assert len(part.state.jobs) == 2
+    assert len(part.state.jobs) == 1
     part.days(1)
     assert len(part.state.jobs) == 0
 
 
-@pytest.mark.parametrize("op", ["close", "limit"])
-def test_version_2_does_not_know_the_new_commands(op: str) -> None:
-    part = LongPartition(fold=2)
-    part.event("RUNNING")
-    assert part.command(op=op, job=JOB, tenant="default", upto=1) == [
-        {"epoch": 1, "error": "UNKNOWN_OPERATION", "kind": "control", "number": 1, "op": op}
-    ]
-
-
-@pytest.mark.parametrize(("fold", "entries"), [(2, []), (3, ["digest"])])
-def test_a_checkpoint_record_is_followed_by_a_digest(fold: int, entries: list[str]) -> None:
-    assert kinds(LongPartition(fold=fold).record(CHECKPOINT, b"")) == entries
+def test_a_checkpoint_record_is_followed_by_a_digest() -> None:
+    assert kinds(LongPartition().record(CHECKPOINT, b"")) == ["digest"]
 
 
 @pytest.mark.parametrize(
-    ("fold", "names", "error"),
+    ("names", "error"),
     [
-        (2, ["dr", "new", "primary"], "SITES_DIFFER"),
-        (3, ["dr", "new", "primary"], None),
-        (3, ["primary"], None),
-        (3, ["primary", "dr"], None),  # This is the order of the genesis record.
-        (3, ["primary", "new"], "SITES_DIFFER"),
-        (3, ["primary", "primary"], "SITES_DIFFER"),
-        (3, ["dr"], "SITES_DIFFER"),
+        (["dr", "new", "primary"], None),
+        (["primary"], None),
+        (["primary", "dr"], None),  # This is the order of the genesis record.
+        (["primary", "new"], "SITES_DIFFER"),
+        (["primary", "primary"], "SITES_DIFFER"),
+        (["dr"], "SITES_DIFFER"),
     ],
 )
-def test_version_3_can_add_and_remove_sites(fold: int, names: list[str], error: str | None) -> None:
+def test_a_command_can_add_and_remove_sites(names: list[str], error: str | None) -> None:
     sites = [{"quorum": 1, "site": name, "voters": ["r1"]} for name in names]
-    assert LongPartition(fold=fold).command(op="voters", sites=sites)[0].get("error") == error
+    assert LongPartition().command(op="voters", sites=sites)[0].get("error") == error

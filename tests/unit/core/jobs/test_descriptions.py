@@ -1,4 +1,4 @@
-"""Entries of fold version 3 say which job they are about. Every record goes through both implementations."""
+"""Entries say which job they are about. Every record goes through both implementations."""
 
 from __future__ import annotations
 
@@ -103,26 +103,6 @@ def test_late_events_amend_only_to_add_what_was_missing() -> None:
     assert part.last(JOB)["message"] == "line 1"
 
 
-def test_a_replay_after_the_switch_amends_no_earlier_outcome() -> None:
-    part = LongPartition(fold=2)
-    (outcome,) = part.event("FAILED", at=START, name="nightly", labels={"team": "data"})
-    assert not {"name", "labels"} & outcome.keys()
-    part.command(op="fold", fold=3)
-    assert part.event("FAILED", at=START, message="boom", **NAMED) == []
-
-
-@pytest.mark.parametrize("field", [{"series": ""}, {"message": "x"}, {"url": ""}, {"ends_children": False}])
-@pytest.mark.parametrize("fold", [1, 2])
-def test_earlier_versions_reject_the_new_fields_even_if_empty(fold: int, field: dict[str, Any]) -> None:
-    assert [entry["code"] for entry in LongPartition(fold=fold).event("RUNNING", at=1, **field)] == ["BAD_EVENT"]
-
-
-@pytest.mark.parametrize("spec", [{"selector": {"series": "a"}}, {"alerts": {}}])
-def test_earlier_versions_reject_the_new_contract_fields(spec: dict[str, Any]) -> None:
-    assert LongPartition(fold=2).contract(spec)[0]["error"] == "BAD_CONTRACT"
-    assert "error" not in LongPartition().contract(spec)[0]
-
-
 def test_labels_and_names_are_cut_but_the_trigger_stays() -> None:
     labels = {f"l{number:02}": "v" * 300 for number in range(40)} | {"trigger": "manual", "é": "x"}
     (outcome,) = LongPartition().event("SUCCEEDED", name="ü" * 300, labels=labels, metrics={"é": "1"})
@@ -156,6 +136,7 @@ def test_an_entry_drops_its_labels_before_it_exceeds_the_limit(spec: dict[str, A
 def test_only_a_scheduled_run_under_expect_counts_from_its_slot(spec: Any, trigger: str, outcomes: list[str]) -> None:
     part = LongPartition(spec)
     part.event("RUNNING", at=START, slot=START - DAY, labels={"trigger": trigger} if trigger else {})
+    part.wait(1)
     part.wait(MINUTE)
     assert (part.outcomes(), part.last(JOB)["slot"]) == (outcomes, str(START - DAY))
 
@@ -178,32 +159,32 @@ def test_the_end_of_a_parent_ends_the_children_that_fell_silent() -> None:
 
 
 @pytest.mark.parametrize(
-    ("fold", "fields", "kind"),
+    ("fields", "kind"),
     [
-        (3, {"at": START - 2 * HOUR}, "outcome"),
-        (3, {"at": START - 59 * MINUTE}, "command"),
-        (3, {"at": START - DAY, "reason": "NEVER_BEGAN"}, "command"),
-        (3, {}, "command"),
-        (2, {"at": START - DAY}, "command"),
+        ({"at": START - 2 * HOUR}, "outcome"),
+        ({"at": START - 59 * MINUTE}, "command"),
+        ({"at": START - DAY, "reason": "NEVER_BEGAN"}, "command"),
+        ({}, "command"),
     ],
 )
-def test_a_run_that_ended_long_before_its_import_requests_no_action(fold: int, fields: Any, kind: str) -> None:
-    assert kinds(LongPartition(RERUN, fold).event("FAILED", **fields))[-1] == kind
+def test_a_run_that_ended_long_before_its_import_requests_no_action(fields: Any, kind: str) -> None:
+    assert kinds(LongPartition(RERUN).event("FAILED", stored=START, **fields))[-1] == kind
 
 
 def test_a_run_that_an_outage_delayed_still_requests_its_action() -> None:
     part = LongPartition(RERUN)
     part.wait(DAY)
-    assert kinds(part.event("FAILED", at=START + HOUR))[-1] == "command"
-    assert kinds(part.event("FAILED", key(2), at=START - HOUR))[-1] == "outcome"
+    assert kinds(part.event("FAILED", at=START + HOUR, stored=START + HOUR))[-1] == "command"
+    assert kinds(part.event("FAILED", key(2), at=START - HOUR, stored=START + HOUR))[-1] == "outcome"
 
 
 def test_a_run_that_waited_for_ingest_still_requests_its_action() -> None:
     part = LongPartition(RERUN)
-    assert kinds(part.event("FAILED", at=START - 5 * HOUR, labels={"finality.delayed": "true"}))[-1] == "command"
-    assert kinds(part.event("FAILED", key(2), at=START - 5 * HOUR))[-1] == "outcome"
+    times = {"at": START - 5 * HOUR, "stored": START}
+    assert kinds(part.event("FAILED", **times, labels={"finality.delayed": "true"}))[-1] == "command"
+    assert kinds(part.event("FAILED", key(2), **times))[-1] == "outcome"
 
 
 def test_a_contract_without_the_new_fields_keeps_its_version() -> None:
-    old, new = (LongPartition(fold=fold).contract({"selector": {"job": "n*"}})[0] for fold in (2, 3))
-    assert old["version"] == new["version"] == "fa8ecaa8f4ac"  # as release 7594eb5 computes it
+    (entry,) = LongPartition().contract({"selector": {"job": "n*"}})
+    assert entry["version"] == "fa8ecaa8f4ac"  # as release 7594eb5 computes it

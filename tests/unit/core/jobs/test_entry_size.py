@@ -10,12 +10,11 @@ import pytest
 from finality.core.contracts.contract import ContractError, compile_contract
 from finality.core.event import Event, encode_event
 from finality.core.job_key import MAX_KEY_BYTES
-from finality.core.jobs.fold import Fold
 from finality.core.log.accept_blocks import MAX_ENTRY_BYTES
-from finality.core.log.genesis import Genesis, Parameters, Voters
 from finality.core.records import COMMAND, EVENT
 from finality.verify.refold.requirements.contracts import compiled
 from finality.verify.refold.strict_json import document_of
+from support.histories.small_partition import Partition
 
 JOB = "default/s/i/k/" + "x" * (MAX_KEY_BYTES - 14)
 
@@ -44,8 +43,7 @@ def document(letter: str, predicates: int = 16) -> dict[str, Any]:
 def test_the_largest_contract_makes_entries_that_fit() -> None:
     tree = document("a")
     contract = compile_contract(json.dumps(tree).encode())
-    genesis = Genesis(1, "0", "n", Parameters(log_time="events"), 1, "here", (Voters(1, "here", ("r1",)),))
-    fold = Fold(genesis)
+    fold = Partition(log_time="events").fold
     command = b'{"document":' + contract.document + b',"epoch":1,"number":1,"op":"contract"}'
     event = Event(
         job=JOB,

@@ -1,4 +1,4 @@
-"""In events mode from fold version 3 on, log time jumps only when two jobs agree."""
+"""In events mode, log time jumps only when two jobs agree."""
 
 from __future__ import annotations
 
@@ -9,20 +9,19 @@ from support.histories.long_partition import DAY, HOUR, MINUTE, START, YEAR, Lon
 DEADLINE = {"deadline": "8m", "settle": "none", "selector": {"source": "s"}}
 
 
-def running(fold: int = 3) -> LongPartition:
-    part = LongPartition(DEADLINE, fold, log_time="events")
+def running() -> LongPartition:
+    part = LongPartition(DEADLINE, log_time="events")
     part.event("RUNNING", key("waiting"), at=START)
     return part
 
 
-@pytest.mark.parametrize(("fold", "outcomes"), [(2, ["outcome EXPIRED"]), (3, [])])
 @pytest.mark.parametrize("ahead", [HOUR, YEAR])
-def test_one_job_with_a_wrong_clock_expires_no_other_job(fold: int, outcomes: list[str], ahead: int) -> None:
-    part = running(fold)
+def test_one_job_with_a_wrong_clock_expires_no_other_job(ahead: int) -> None:
+    part = running()
     part.event("RUNNING", key("odd"), at=START + ahead)
     part.event("SUCCEEDED", key("odd"), at=START + ahead + MINUTE)
     assert part.outcomes(key("odd")) == ["outcome SATISFIED"]
-    assert part.outcomes(key("waiting")) == outcomes
+    assert part.outcomes(key("waiting")) == []
 
 
 def test_two_absurd_times_with_a_normal_event_between_them_do_not_confirm_each_other() -> None:
@@ -44,11 +43,7 @@ def test_a_second_job_confirms_the_smaller_jump(times: tuple[int, int]) -> None:
     assert [part.outcomes(key(name)) for name in ("waiting", "first", "second")] == [["outcome EXPIRED"], [], []]
 
 
-def test_a_job_that_is_alone_in_a_recording_is_judged_as_in_version_2() -> None:
-    found = []
-    for fold in (2, 3):
-        part = running(fold)
-        part.event("SUCCEEDED", key("waiting"), at=START + HOUR)
-        found.append([{**row, "time": ""} for row in part.entries if "outcome" in row and row["kind"] != "amendment"])
-        assert part.last(key("waiting"))["outcome"] == "EXPIRED"
-    assert found[0] == found[1]
+def test_a_job_that_is_alone_in_a_recording_is_judged_by_its_own_times() -> None:
+    part = running()
+    part.event("SUCCEEDED", key("waiting"), at=START + HOUR)
+    assert part.last(key("waiting"))["outcome"] == "EXPIRED"

@@ -142,21 +142,6 @@ def test_an_invalid_record_is_rejected(value):
     assert ended().record(EVIDENCE, value)[0]["code"] == "BAD_EVIDENCE"
 
 
-@pytest.mark.parametrize("field", ["relative", "after", "followedBy", "objective"])
-def test_fold_version_2_rejects_the_new_fields_and_ignores_evidence(field):
-    values = {
-        "relative": {"runTime": {"atMost": "2x"}},
-        "after": [],
-        "followedBy": [{"series": "b", "within": "1m"}],
-        "objective": {"met": "99%"},
-    }
-    part = LongPartition(fold=2)
-    assert part.contract({field: values[field]})[0]["error"] == "BAD_CONTRACT"
-    assert part.record(EVIDENCE, b"") == []
-    part.command(op="fold", fold=3)
-    assert "error" not in part.contract({field: values[field]})[0]
-
-
 @pytest.mark.parametrize(
     "spec",
     [

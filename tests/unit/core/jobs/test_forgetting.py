@@ -1,4 +1,4 @@
-"""From fold version 3 on, no event can block forgetting, move a horizon or cause other jobs to be rejected."""
+"""No event can block forgetting, move a horizon or cause other jobs to be rejected."""
 
 from __future__ import annotations
 
@@ -103,55 +103,8 @@ def test_jobs_that_finish_while_log_time_is_held_after_a_long_stop_are_remembere
     assert part.result("SUCCEEDED", key("backlog"), at=START + 40 * DAY) == "beyond-memory"
 
 
-@pytest.mark.parametrize("odd", ["none", "next year"])
-def test_the_switch_frees_the_jobs_behind_one_that_blocked_version_2(odd: str) -> None:
-    part = LongPartition(fold=2)
-    part.event("SUCCEEDED", key("odd"), **ODD_TIMES[odd])
-    daily_jobs(part, 50)
-    assert len(part.state.tombstones) == 51
-    part.command(op="fold", fold=3)
-    part.restart()
-    part.wait(HOUR)
-    assert len(part.state.tombstones) == 31
-    assert part.result("SUCCEEDED", key(START + DAY), at=START + DAY) == "beyond-memory"
-    part.days(31)
-    assert len(part.state.tombstones) == 0
-
-
-@MODES
-def test_the_switch_repairs_a_horizon_in_the_future(mode: str) -> None:
-    part = LongPartition(fold=2, log_time=mode, max_finished=2)
-    part.event("SUCCEEDED", key("odd"), at=START + YEAR)
-    for number in range(3):
-        part.event("SUCCEEDED", key(number, "other"), at=START + YEAR - 1)
-    part.wait(HOUR)
-    assert daily_jobs(part, 2) == {"beyond-memory"}
-    part.command(op="fold", fold=3)
-    assert daily_jobs(part, 5) == {"SATISFIED"}
-
-
-def test_the_job_that_set_an_absurd_log_time_before_the_switch_leaves_no_horizon() -> None:
-    part = LongPartition(fold=2, log_time="events", max_finished=2)
-    part.event("SUCCEEDED", key("odd"), at=START + YEAR)
-    part.command(op="fold", fold=3)
-    for number in range(3):
-        part.event("SUCCEEDED", key(number, "other"))
-    assert key("odd") not in part.state.tombstones
-    assert daily_jobs(part, 2) == {"SATISFIED"}
-
-
-@pytest.mark.parametrize("version", [1, 2])
-def test_earlier_versions_have_none_of_the_new_items(version: int) -> None:
-    part = LongPartition(fold=version)
-    part.event("RUNNING", key("open"), at=START)
-    daily_jobs(part, 33)
-    assert {item[:1] for item in part.state.items()} == {b"h", b"j", b"s"}
-    assert part.state.jobs[key("open")].silent_since == 0
-
-
-@pytest.mark.parametrize(("fold", "outcome"), [(5, "SATISFIED"), (6, "EXPIRED")])
-def test_a_job_is_remembered_while_its_further_attempt_can_exceed_a_limit(fold, outcome):
-    part = LongPartition({"limits": {"runTime": "72h"}}, fold)
+def test_a_job_is_remembered_while_its_further_attempt_can_exceed_a_limit():
+    part = LongPartition({"limits": {"runTime": "72h"}})
     for name in ("repeated", "other"):
         part.event("SUCCEEDED", key(name), attempt=1, start=part.time - SECOND, end=part.time, at=part.time)
         part.wait(MINUTE)
@@ -164,13 +117,13 @@ def test_a_job_is_remembered_while_its_further_attempt_can_exceed_a_limit(fold, 
     part.restart()
 
     part.days(2)
-    assert part.last(key("repeated"))["outcome"] == outcome
+    assert part.last(key("repeated"))["outcome"] == "EXPIRED"
     assert not part.state.tombstones
     assert not part.state.watches
 
 
 def test_the_limit_on_finished_jobs_also_removes_one_with_an_open_attempt():
-    part = LongPartition({"limits": {"runTime": "72h"}}, 6, max_finished=1)
+    part = LongPartition({"limits": {"runTime": "72h"}}, max_finished=1)
     for name in ("repeated", "other"):
         part.event("SUCCEEDED", key(name), attempt=1, start=part.time - SECOND, end=part.time, at=part.time)
         part.wait(MINUTE)

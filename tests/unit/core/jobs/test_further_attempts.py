@@ -31,10 +31,10 @@ def reports_of(story, has_revisions=False):
         yield report | ({"start": at} if name[0] == "R" else {}) | ({"revision": revision} if has_revisions else {})
 
 
-def play(reports, spec=None, pause_s=0, then_s=120, version=6):
+def play(reports, spec=None, pause_s=0, then_s=120):
     """Deliver each report no earlier than it was made, and let time pass second by second between them."""
     usual = {"settle": "10s"} | ({} if spec is FINISH_BY else {"deadline": "1h"})
-    part = LongPartition(usual | (spec or {}), version)
+    part = LongPartition(usual | (spec or {}))
     for report in reports:
         while part.time < report["at"]:
             part.wait(SECOND)
@@ -193,14 +193,6 @@ def test_a_run_stays_satisfied_after_more_repeats_than_it_lists():
 )
 def test_a_repeat_without_a_number_or_a_start_has_its_own_deadline(story, outcome):
     assert outcomes(play(reports_of(story), DEADLINE))[-1] == outcome
-
-
-@pytest.mark.parametrize(
-    ("story", "spec", "outcome"),
-    [("r@0 F@10 r@55 S@65", DEADLINE, "EXPIRED"), ("R1@0 S1@2 R2@100 S2@110", LATENCY, "VIOLATED")],
-)
-def test_fold_version_5_keeps_its_outcomes_for_repeats(story, spec, outcome):
-    assert outcomes(play(reports_of(story), spec, version=5))[-1] == outcome
 
 
 def test_a_deciding_cancelled_attempt_lists_its_unmet_requirements():

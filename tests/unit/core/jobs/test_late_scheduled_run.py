@@ -11,17 +11,16 @@ CONTRACT = {"selector": {"job": "load"}, "expect": {"cron": "0 5 * * *"}, "deadl
 
 
 @pytest.mark.parametrize(
-    ("fold", "took", "more", "outcome"),
+    ("took", "more", "outcome"),
     [
-        (3, HOUR, {}, "SATISFIED"),
-        (3, 90 * MINUTE, {}, "EXPIRED"),
-        (3, 90 * MINUTE, {"labels": {"trigger": "backfill"}}, "SATISFIED"),
-        (2, 90 * MINUTE, {}, "SATISFIED"),
+        (HOUR, {}, "SATISFIED"),
+        (90 * MINUTE, {}, "EXPIRED"),
+        (90 * MINUTE, {"labels": {"trigger": "backfill"}}, "SATISFIED"),
     ],
 )
 @pytest.mark.parametrize("is_slot_late", [False, True])
-def test_the_deadline_counts_from_the_slot_to_the_reported_end(fold, took, more, outcome, is_slot_late):
-    part = LongPartition(CONTRACT, fold, digest_every=1)
+def test_the_deadline_counts_from_the_slot_to_the_reported_end(took, more, outcome, is_slot_late):
+    part = LongPartition(CONTRACT, digest_every=1)
     slot = {"slot": part.time - took, **more}
     part.event("SUCCEEDED", key(1), name="load", at=part.time, **({} if is_slot_late else slot))
     part.event("", key(1), **slot)
@@ -29,12 +28,11 @@ def test_the_deadline_counts_from_the_slot_to_the_reported_end(fold, took, more,
     assert (said["outcome"], said["actual"].get("deadline")) == (outcome, "1h30m" if outcome == "EXPIRED" else None)
 
 
-@pytest.mark.parametrize(("version", "marks"), [(5, ["CUT_SHORT"]), (6, [])])
-def test_a_cancelled_run_is_no_miss_once_its_slot_is_taken_back(version, marks):
-    part = LongPartition({"settle": "none", "expect": {"cron": "0 * * * *"}}, version)
+def test_a_cancelled_run_is_no_miss_once_its_slot_is_taken_back():
+    part = LongPartition({"settle": "none", "expect": {"cron": "0 * * * *"}})
     part.event("CANCELLED", at=START, start=START)
     part.event("", slot=START)
     assert part.last(JOB)["marks"] == ["CUT_SHORT"]
     part.event("", conditions={"finality.fills_slot": False})
-    assert part.last(JOB).get("marks", []) == marks
-    assert ("slot" in part.last(JOB)) == bool(marks)
+    assert "marks" not in part.last(JOB)
+    assert "slot" not in part.last(JOB)

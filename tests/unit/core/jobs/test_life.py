@@ -44,9 +44,9 @@ def ended_and_settling() -> None:
 
 def reopened() -> None:
     part = Partition(SETTLING)
-    part.event("SUCCEEDED", at=2)
+    part.event("FAILED", at=2, attempt=1)
     part.tick()
-    part.event("RUNNING", at=3)
+    part.event("RUNNING", at=3, attempt=2)
     assert part.fold.state.jobs[JOB].settle == 0
     part.tick(50)
     assert part.outcomes() == []
@@ -75,7 +75,7 @@ def settled() -> None:
 
 
 def awaiting_evidence() -> None:
-    part = Partition({**SETTLING, "after": [{"series": "import"}], "evidenceWait": "9ns"}, fold=3)
+    part = Partition({**SETTLING, "after": [{"series": "import"}], "evidenceWait": "9ns"})
     part.event("SUCCEEDED", at=2)
     for steps in (1, 5, 1, 8):
         part.tick(steps)
@@ -153,7 +153,7 @@ def amended() -> None:
     assert entry["outcome"] == "VIOLATED"
     assert entry["class"] == "outcome"
     assert part.entries.index(final) + 1 == entry["amends"]
-    late = part.event(at=1)[0]  # older evidence: only when it was created is news
+    late = part.event("PENDING", at=1)[0]  # older evidence: only when it was created is news
     assert late["class"] == "evidence"
     assert late["outcome"] == "VIOLATED"
     assert late["created"] == "1"
@@ -182,7 +182,7 @@ def released() -> None:
 
 
 def closed() -> None:
-    part = Partition(AT_ONCE, fold=3)
+    part = Partition(AT_ONCE)
     part.event("RUNNING", at=2)
     part.command(op="close", job=JOB)
     assert part.outcomes() == ["outcome UNPROVEN"]

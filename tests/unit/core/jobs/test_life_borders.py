@@ -89,12 +89,11 @@ def test_many_source_statuses_do_not_hide_conflicting_endings() -> None:
     assert part.entries[-1]["actual"] == {"phase": "CONFLICT"}
 
 
-def test_a_finished_job_that_runs_again_is_unproven() -> None:
-    """Final, and then its newest evidence is open: nobody can say how it ended."""
+def test_a_finished_job_that_runs_again_keeps_its_outcome() -> None:
     part = Partition()
     part.event("SUCCEEDED", at=2)
     part.event("RUNNING", at=3)
-    assert part.outcomes() == ["outcome SATISFIED", "amendment UNPROVEN"]
+    assert part.outcomes() == ["outcome SATISFIED", "amendment SATISFIED"]
 
 
 def test_tombstones_leave_and_unknown_jobs_stay_out() -> None:

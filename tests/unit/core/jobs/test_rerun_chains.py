@@ -72,7 +72,7 @@ def test_one_budget_covers_reruns_that_always_fail() -> None:
     for rerun in (FIRST, SECOND_RERUN):
         part.event("FAILED", rerun, at=part.time, labels={"finality.dev/order": requests(part)[-1]})
         report(part, "FAILED", rerun)
-        assert (part.last(rerun)["marks"], part.last(rerun)["contract"][0]) == (["RERUN"], "default")
+        assert (part.last(rerun)["marks"], part.last(rerun)["contract"][0]) == (["RERUN"], "c")
         wait(part, MINUTE)
     outcome = part.last(JOB)
     assert outcome["outcome"] == "VIOLATED"
@@ -168,7 +168,7 @@ def test_an_operator_reruns_a_finished_job_once() -> None:
 
 def test_an_inapplicable_rerun_command_gets_an_error_code() -> None:
     part = failed()
-    part.event("FAILED", FIRST, labels={"finality.dev/order": "x"})
+    part.event("FAILED", FIRST, labels={"finality.dev/order": "a" * 32})
     assert [ask(part, job) for job in (JOB, FIRST, key(5))] == ["JOB_IS_OPEN", "JOB_IS_RERUN", "NO_SUCH_JOB"]
     assert {ask(part, name="again"), ask(part, name="a b\nann"), ask(part, upto=0)} == {"BAD_RERUN"}
 
@@ -184,11 +184,3 @@ def test_the_largest_description_fits_into_a_request() -> None:
     assert ask(part, name='"' * 253 + "\n" + "\x01" * 200) == ""
     request = part.last(JOB)
     assert (request["labels"], len(encode(request)) + 1_024 < MAX_ENTRY_BYTES) == (labels, True)
-
-
-def test_earlier_fold_versions_reject_rerun_events_and_commands() -> None:
-    part = LongPartition(CONTRACT, fold=2)
-    part.event("FAILED", name="load", labels={"finality.dev/order": "0" * 32})
-    assert "name" not in next(entry for entry in part.entries if entry["kind"] == "command")
-    assert report(part, "SUCCEEDED")[0]["code"] == "BAD_EVENT"
-    assert ask(part) == "UNKNOWN_OPERATION"

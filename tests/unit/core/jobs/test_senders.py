@@ -6,7 +6,7 @@ import pytest
 
 from finality.core.jobs.fold import Fold
 from finality.core.log.arrival_header import ARRIVALS
-from finality.core.log.genesis import Genesis, Parameters, Voters, encode_genesis
+from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters, encode_genesis
 from finality.core.log.packs import Pack, encode_pack
 from finality.core.records import PACK, TICK, Coordinate, SourceMark
 from finality.verify.refold.state_machine import Folding
@@ -22,16 +22,15 @@ def pack(count, header):
 
 
 @pytest.mark.parametrize(
-    ("version", "header", "expected"),
+    ("header", "expected"),
     [
-        (4, b"2 5 ann\n1 6 topic raw", [("ann", "5000000"), ("topic raw", "6000000")]),
-        (4, b"0 1 x\n3 05 \xff\r", [("\ufffd\r", "5000000")] * 2),
-        (3, b"3 5 ann", NOBODY),
-        *((4, bad, NOBODY) for bad in (None, b"2 5 a", b"4 5 a", b"3 -5 a", b"3 5 a\n", b"3 5 " + b"a" * 257)),
+        (b"2 5 ann\n1 6 topic raw", [("ann", "5000000"), ("topic raw", "6000000")]),
+        (b"0 1 x\n3 05 \xff\r", [("\ufffd\r", "5000000")] * 2),
+        *((bad, NOBODY) for bad in (None, b"2 5 a", b"4 5 a", b"3 -5 a", b"3 5 a\n", b"3 5 " + b"a" * 257)),
     ],
 )
-def test_both_folds_agree_on_the_sender_when_a_pack_starts_with_a_duplicate(version, header, expected):
-    genesis = Genesis(1, "1", "00" * 16, Parameters(), 1, "here", (Voters(1, "here", ("r1",)),), version)
+def test_both_folds_agree_on_the_sender_when_a_pack_starts_with_a_duplicate(header, expected):
+    genesis = Genesis(1, "1", "00" * 16, Parameters(), 1, "here", (Voters(1, "here", ("r1",)),), FOLD_VERSION)
     first = Fold(genesis)
     second = Folding(json.loads(encode_genesis(genesis)))
     entries = []

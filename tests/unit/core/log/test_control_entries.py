@@ -7,6 +7,7 @@ import json
 import pytest
 
 from finality.core.log.accept_blocks import MAX_ENTRY_BYTES, encode_log_record
+from finality.core.log.genesis import FOLD_VERSION
 from finality.core.quorum.replica import Replica
 from finality.core.records import (
     COMMAND,
@@ -27,8 +28,8 @@ from support.histories.logs import PRIMARY, LogWriter, epoch_command, two_sites
 class Two:
     """A fast and a slow reader that must say the same."""
 
-    def __init__(self) -> None:
-        genesis = two_sites()
+    def __init__(self, fold: int = FOLD_VERSION) -> None:
+        genesis = two_sites(fold)
         self.fast = Replica(genesis, 0, PRIMARY)
         self.slow = Refold(genesis, 0, *PRIMARY)
         self.feed(GENESIS, genesis)
@@ -72,12 +73,14 @@ def test_an_epoch_lists_all_source_marks_within_the_entry_size_limit(marks: int)
 
 
 def test_a_fold_version_applies_from_the_entry_after_its_command() -> None:
-    two = Two()
+    two = Two(6)
     for number in range(1, 6):
-        two.feed(COMMAND, b'{"epoch":1,"fold":%d,"number":%d,"op":"fold"}' % (number % 2 + 1, number))
+        two.feed(
+            COMMAND, b'{"epoch":1,"fold":%d,"number":%d,"op":"fold"}' % (FOLD_VERSION if number % 2 else 6, number)
+        )
         two.feed(EVENT, b'{"job":"t/s/i/k/%d","phase":"FAILED"}' % number)
     two.publish()
     assert two.fast.tip.index == two.fast.number
-    assert two.fast.tip.fold == 2
+    assert two.fast.tip.fold == FOLD_VERSION
     assert two.fast.quarantine is None
     assert two.slow.verdict() is None

@@ -1,27 +1,28 @@
 """The bytes of history: the fold of recorded input gives the very chain that it gave when it was written down.
 
 A change of any hashed byte is a new fold version, never an accident. `tests/golden/borg_chain.txt` holds the figures;
-this file run as a program writes them again.
+this file run as a program writes them again. The verifier folds the histories that start before version 6.
 """
 
 from __future__ import annotations
 
 import sys
+from collections import Counter
 from collections.abc import Iterator
 
 import msgspec
 import pytest
 
 from accelerator.plain_jobs import plain_history
-from finality.core.hashing import encode
 from finality.core.jobs.fold import Fold
 from finality.core.jobs.state import State
 from finality.core.quorum.replica import Replica
 from finality.core.records import Record
+from finality.verify.refold import Refold
+from finality.verify.refold.hashing import digest_of
 from support.histories.borg_history import (
     CONTRACT,
     HOME,
-    EncodedEvent,
     ReplicaSummary,
     event_records,
     feed_and_summarize,
@@ -30,6 +31,7 @@ from support.histories.borg_history import (
     pack_records,
     sample_events,
 )
+from support.histories.drawn import History
 from support.histories.retried_runs import retried_history
 from support.histories.timed_runs import timed_history
 from support.histories.varied_history import varied_records
@@ -37,87 +39,73 @@ from support.tree import ROOT
 
 GOLDEN = ROOT / "tests" / "golden" / "borg_chain.txt"
 VARIED = {"log_time": "ticks", "digest_every": 500, "memory": str(3600 * 10**9), "hold_for": str(15 * 10**9)}
-CONTRACTS = {"borg-contract": CONTRACT, "borg-default": None}
-VERSION_2 = ("varied-2", "borg-packs-2")
-VERSION_3 = ("varied-3", "borg-packs-3", "described-3")
-VERSION_4 = ("varied-4", "borg-packs-4", "described-4", "timed-4", "common-4", "switched-4")
-VERSION_5 = ("varied-5", "borg-packs-5", "described-5", "retried-5", "numbered-5", "switched-5")
-VERSION_6 = ("varied-6", "borg-packs-6", "described-6", "retried-6", "numbered-6", "unnumbered-6", "switched-6")
+WHOLE_SAMPLE = {"borg-contract": CONTRACT, "borg-default": None}  # on version 1
+# The other names end with their fold version, except for `varied`, which is on version 1.
+OF_VERIFIER = (
+    *("varied", "varied-2", "borg-packs-2", "varied-3", "borg-packs-3", "described-3"),
+    *("varied-4", "borg-packs-4", "described-4", "timed-4", "common-4", "switched-4"),
+    *("varied-5", "borg-packs-5", "described-5", "retried-5", "numbered-5", "switched-5", "switched-6"),
+)
+OF_PRODUCTION = ("varied-6", "borg-packs-6", "described-6", "retried-6", "numbered-6", "unnumbered-6")
 RETRIED_SEEDS = {"retried": 1, "numbered": 3, "unnumbered": 6, "switched": 8}
-TIMED_SEEDS = {"timed-4": 1, "common-4": 3, "switched-4": 4}
+TIMED_SEEDS = {"timed": 1, "common": 3, "switched": 4}
+PACKED_EVENTS = {2: 40_000, 3: 20_000}  # by fold version
+NEVER = sys.maxsize
 
 
-def fold(first: bytes, records: list[Record]) -> ReplicaSummary:
-    """A history through a new replica."""
-    return feed_and_summarize(Replica(first, 0, HOME), first, records)
+def history_of(name: str) -> History:
+    """The input of a golden chain. A history with the name `switched` starts one version earlier."""
+    if name in WHOLE_SAMPLE:
+        return sample_history(
+            genesis(fold_version=1), WHOLE_SAMPLE[name], event_records(sample_events(revisions=False))
+        )
+    kind, version = (name, 1) if name == "varied" else (name[:-2], int(name[-1]))
+    start = genesis(fold_version=version, **VARIED)
+    first = version - (kind == "switched")
+    if kind == "varied":
+        return History(start, varied_records(7, 6_000))
+    if kind == "borg-packs":
+        packs = pack_records(sample_events(limit=PACKED_EVENTS.get(version, 10_000)))
+        return sample_history(genesis(fold_version=2) if version == 2 else start, CONTRACT, packs)
+    if kind == "described":
+        return plain_history(min(version, 5), 4_000 if version == 3 else 2_000, version)
+    if version == 4:
+        return timed_history(TIMED_SEEDS[kind], 3_000, version=version, first=first)[0]
+    return retried_history(RETRIED_SEEDS[kind], 1_500, version=version, first=first)[0]
 
 
-def fold_restored(first: bytes, records: list[Record], every: int) -> ReplicaSummary:
-    """The same with a fold that is thrown away and restored from its items after every `every` records."""
-    replica = Replica(first, 0, HOME)
-    for number, record in enumerate(records, 1):
+def sample_history(first: bytes, contract: object | None, records: list[Record]) -> History:
+    return History(first, initial_records(first, contract)[1:] + records)
+
+
+def fold(history: History, every: int = NEVER) -> ReplicaSummary:
+    """The result of the production fold, which is restored from its items after every `every` records."""
+    replica = Replica(history.genesis, 0, HOME)
+    for number, record in enumerate(history.all, 1):
         replica.feed(record)
         if number % every == 0:
             state = replica.fold.state
             restored = State.restore(replica.genesis, list(state.items()), state.index)
             replica.fold = Fold(replica.genesis, restored)
-    return feed_and_summarize(replica, first, [])
+    return feed_and_summarize(replica, history.genesis, [])
 
 
-def varied() -> tuple[bytes, list[Record]]:
-    """The crooked history and its genesis."""
-    first = genesis(**VARIED)
-    return first, initial_records(first) + varied_records(7, 6_000)
-
-
-def of_version_2(name: str) -> ReplicaSummary:
-    """The crooked history, or the sample's beginning in packs, at a site that began with fold version 2."""
-    first = encode(msgspec.json.decode(genesis(**VARIED) if name == "varied-2" else genesis()) | {"fold_version": 2})
-    if name == "varied-2":
-        return fold(first, initial_records(first) + varied_records(7, 6_000))
-    return fold(first, initial_records(first, CONTRACT) + pack_records(sample_events(limit=40_000)))
-
-
-def of_version_3(name: str) -> ReplicaSummary:
-    """The same two in ticks mode, and jobs with descriptions, timers, limits, reruns and rollouts."""
-    if name == "described-3":
-        history = plain_history(3, 4_000, 3)
-        return fold(history.genesis, list(history.all))
-    first = encode(msgspec.json.decode(genesis(**VARIED)) | {"fold_version": 3})
-    if name == "varied-3":
-        return fold(first, initial_records(first) + varied_records(7, 6_000))
-    return fold(first, initial_records(first, CONTRACT) + pack_records(sample_events(limit=20_000)))
-
-
-def of_version_4(name: str) -> ReplicaSummary:
-    """The timed histories have limits, imports and gaps. One has only common features, and one starts on version 3."""
-    first = encode(msgspec.json.decode(genesis(**VARIED)) | {"fold_version": 4})
-    if name == "varied-4":
-        return fold(first, initial_records(first) + varied_records(7, 6_000))
-    if name == "borg-packs-4":
-        return fold(first, initial_records(first, CONTRACT) + pack_records(sample_events(limit=10_000)))
-    history = (
-        plain_history(4, 2_000, 4)
-        if name == "described-4"
-        else timed_history(TIMED_SEEDS[name], 3_000, version=4, first=4 - (name == "switched-4"))[0]
-    )
-    return fold(history.genesis, list(history.all))
-
-
-def of_version_5_or_later(name: str) -> ReplicaSummary:
-    """The name ends with the version. The retried histories have runs with many attempts, and one starts earlier."""
-    kind = name[:-2]
-    version = int(name[-1])
-    first = encode(msgspec.json.decode(genesis(**VARIED)) | {"fold_version": version})
-    if kind == "varied":
-        return fold(first, initial_records(first) + varied_records(7, 6_000))
-    if kind == "borg-packs":
-        return fold(first, initial_records(first, CONTRACT) + pack_records(sample_events(limit=10_000)))
-    if kind == "described":
-        history = plain_history(5, 2_000, version)
-    else:
-        history = retried_history(RETRIED_SEEDS[kind], 1_500, version=version, first=version - (kind == "switched"))[0]
-    return fold(history.genesis, list(history.all))
+def refold(history: History, every: int = NEVER) -> ReplicaSummary:
+    """The same for the verifier."""
+    verifier = Refold(history.genesis, 0, *HOME)
+    kinds: Counter[str] = Counter()
+    jobs = {}
+    for number, record in enumerate(history.all, 1):
+        for row in verifier.feed_input(record.key, record.value, record.headers):
+            entry = msgspec.json.decode(row["entry"])
+            kinds[entry["kind"]] += 1
+            if entry["kind"] in ("outcome", "amendment"):
+                jobs[entry["job"]] = (entry["phase"], entry["outcome"])
+        if number % every == 0:
+            verifier.resume(verifier.state_items(), verifier.index, verifier.chain, verifier.input)
+    digest, _ = digest_of(verifier.state_items())
+    outcomes = Counter(outcome for _, outcome in jobs.values())
+    return ReplicaSummary(verifier.chain.hex(), verifier.index, digest, kinds, outcomes, jobs)
 
 
 def lines(name: str, told: ReplicaSummary) -> Iterator[str]:
@@ -136,66 +124,22 @@ def expected(name: str) -> list[str]:
     return [line for line in GOLDEN.read_text().splitlines() if line.startswith(name + " ")]
 
 
-@pytest.fixture(scope="module")
-def events() -> list[EncodedEvent]:
-    return sample_events(revisions=False)
-
-
-@pytest.fixture(scope="module")
-def told(events: list[EncodedEvent]) -> ReplicaSummary:
-    """The sample in file order, against its contract."""
-    first = genesis()
-    return fold(first, initial_records(first, CONTRACT) + event_records(events))
+@pytest.mark.slow(also_in_python=True)
+@pytest.mark.parametrize(("name", "every"), [*((name, NEVER) for name in OF_PRODUCTION), ("varied-6", 307)])
+def test_the_production_fold_reproduces_the_golden_chains(name: str, every: int) -> None:
+    assert list(lines(name, fold(history_of(name), every))) == expected(name)
 
 
 @pytest.mark.slow
-def test_the_sample_reproduces_the_golden_chain(told: ReplicaSummary) -> None:
-    assert list(lines("borg-contract", told)) == expected("borg-contract")
+@pytest.mark.parametrize(("name", "every"), [*((name, NEVER) for name in OF_VERIFIER), ("varied", 307)])
+def test_the_verifier_reproduces_the_golden_chains_of_older_versions(name: str, every: int) -> None:
+    assert list(lines(name, refold(history_of(name), every))) == expected(name)
 
 
-@pytest.mark.slow
-def test_the_sample_reproduces_the_golden_chain_of_the_built_in_contract(events: list[EncodedEvent]) -> None:
-    first = genesis()
-    assert list(lines("borg-default", fold(first, initial_records(first) + event_records(events)))) == expected(
-        "borg-default"
-    )
-
-
-@pytest.mark.slow
-def test_a_repeatedly_restored_fold_reproduces_the_golden_chain(events: list[EncodedEvent]) -> None:
-    first = genesis()
-    told = fold_restored(first, initial_records(first, CONTRACT) + event_records(events), 64_999)
-    assert list(lines("borg-contract", told)) == expected("borg-contract")
-
-
-@pytest.mark.slow(also_in_python=True)
-@pytest.mark.parametrize("every", [7_000_000, 307])
-def test_the_varied_history_reproduces_the_golden_chain(every: int) -> None:
-    first, records = varied()
-    assert list(lines("varied", fold_restored(first, records, every))) == expected("varied")
-
-
-@pytest.mark.slow(also_in_python=True)
-@pytest.mark.parametrize("name", VERSION_2)
-def test_fold_version_2_reproduces_the_golden_chains(name: str) -> None:
-    assert list(lines(name, of_version_2(name))) == expected(name)
-
-
-@pytest.mark.parametrize("name", VERSION_3)
-def test_fold_version_3_reproduces_the_golden_chains(name: str) -> None:
-    assert list(lines(name, of_version_3(name))) == expected(name)
-
-
-@pytest.mark.slow(also_in_python=True)
-@pytest.mark.parametrize("name", VERSION_4)
-def test_fold_version_4_reproduces_the_golden_chains(name: str) -> None:
-    assert list(lines(name, of_version_4(name))) == expected(name)
-
-
-@pytest.mark.slow(also_in_python=True)
-@pytest.mark.parametrize("name", VERSION_5 + VERSION_6)
-def test_fold_versions_5_and_6_reproduce_the_golden_chains(name: str) -> None:
-    assert list(lines(name, of_version_5_or_later(name))) == expected(name)
+@pytest.mark.release
+@pytest.mark.parametrize(("name", "every"), [("borg-contract", 64_999), ("borg-default", NEVER)])
+def test_the_verifier_reproduces_the_golden_chains_of_the_whole_sample(name: str, every: int) -> None:
+    assert list(lines(name, refold(history_of(name), every))) == expected(name)
 
 
 @pytest.mark.slow(also_in_python=True)
@@ -213,21 +157,8 @@ def test_duplicate_records_add_no_entries() -> None:
 
 def write() -> None:
     """Write the golden file again."""
-    first, records = varied()
-    made = list(lines("varied", fold(first, records)))
-    first = genesis()
-    for name, contract in CONTRACTS.items():
-        made += lines(
-            name, fold(first, initial_records(first, contract) + event_records(sample_events(revisions=False)))
-        )
-    for name in VERSION_2:
-        made += lines(name, of_version_2(name))
-    for name in VERSION_3:
-        made += lines(name, of_version_3(name))
-    for name in VERSION_4:
-        made += lines(name, of_version_4(name))
-    for name in VERSION_5 + VERSION_6:
-        made += lines(name, of_version_5_or_later(name))
+    made = [line for name in (*WHOLE_SAMPLE, *OF_VERIFIER) for line in lines(name, refold(history_of(name)))]
+    made += [line for name in OF_PRODUCTION for line in lines(name, fold(history_of(name)))]
     GOLDEN.write_text("\n".join(sorted(made)) + "\n")
 
 

@@ -82,7 +82,7 @@ def test_no_certified_result_is_lost_or_given_twice(seed):
 
 
 def test_a_failure_that_waits_for_its_retry_is_still_published():
-    part = LongPartition({"settle": "10s"}, 5)
+    part = LongPartition({"settle": "10s"})
     part.event("SUCCEEDED", attempt=1, at=START)
     part.wait(1)
     part.wait(20 * SECOND)
@@ -90,7 +90,7 @@ def test_a_failure_that_waits_for_its_retry_is_still_published():
     (lost,) = part.event("FAILED", attempt=2, at=part.time)
     real = part.state
     entry = CertifiedEntry(real.index, real.position, 0, json.dumps(lost).encode(), b"", b"", 0, 1, 1, ())
-    tip = LogTip(b"", real.sites, real.active, fold=5, index=real.index, position=real.position)
+    tip = LogTip(b"", real.sites, real.active, fold=real.fold_version, index=real.index, position=real.position)
 
     start = start_after_loss(part.genesis, saved, [entry], AcceptedBlock(0, tip, tip, 0, 1), ControlLog(), {})
 
@@ -108,13 +108,13 @@ def entries_after_waiting(fold, now):
 
 
 def rebuild(part, saved, known):
-    """Return the state of fold version 6 that results from a saved one and all entries after the first `known`."""
+    """Return the state that results from a saved one and all entries after the first `known`."""
     real = part.state
     entries = [
         CertifiedEntry(index, real.position, 0, json.dumps(entry).encode(), b"", b"", 0, 1, 1, ())
         for index, entry in enumerate(part.entries[known:], saved.index + 1)
     ]
-    tip = LogTip(b"", real.sites, real.active, fold=6, index=real.index, position=real.position)
+    tip = LogTip(b"", real.sites, real.active, fold=real.fold_version, index=real.index, position=real.position)
     return start_after_loss(part.genesis, saved, entries, AcceptedBlock(0, tip, tip, 0, 1), ControlLog(), {}).state
 
 
@@ -134,7 +134,7 @@ def report(phase, attempt, start_s, at_s):
     ids=["failure-stands", "overran-before-retry", "paused-beyond-latency", "retry-shares-its-number"],
 )
 def test_an_open_job_keeps_the_attempt_that_decides_it(limits, reports, expected):
-    part = LongPartition({"settle": "30s", "limits": limits}, 6)
+    part = LongPartition({"settle": "30s", "limits": limits})
     saved = State.restore(part.genesis, list(part.state.items()), part.state.index)
     known = len(part.entries)
     part.wait(reports[0][-1] * SECOND + 1)
@@ -150,7 +150,7 @@ def test_an_open_job_keeps_the_attempt_that_decides_it(limits, reports, expected
 
 
 def test_a_hung_attempt_expires_after_a_retry_has_made_up_for_an_expiry():
-    part = LongPartition({"settle": "none", "deadline": "300s"}, 6)
+    part = LongPartition({"settle": "none", "deadline": "300s"})
     saved = State.restore(part.genesis, list(part.state.items()), part.state.index)
     known = len(part.entries)
     for fields in (("SKIPPED", 1, 0, 400), ("SUCCEEDED", 2, 401, 411), ("RUNNING", 3, 431, 431)):
@@ -165,7 +165,7 @@ def test_a_hung_attempt_expires_after_a_retry_has_made_up_for_an_expiry():
 
 @pytest.mark.parametrize(("saved_rows", "lost_rows", "outcome"), [("5", "0", "VIOLATED"), ("0", "5", "SATISFIED")])
 def test_an_open_job_keeps_the_metrics_of_its_last_entry(saved_rows, lost_rows, outcome):
-    part = LongPartition({"settle": "30s", "targetState": {"metrics": {"rows": ">= 1"}}}, 6)
+    part = LongPartition({"settle": "30s", "targetState": {"metrics": {"rows": ">= 1"}}})
     part.event("RUNNING", at=START, metrics={"rows": saved_rows})
     saved = State.restore(part.genesis, list(part.state.items()), part.state.index)
     known = len(part.entries)
@@ -233,7 +233,7 @@ def test_a_run_ends_as_it_would_have_without_the_loss(spec, saved_reports, lost_
             part.event(phase, start=START + start_s * SECOND, at=START + at_s * SECOND, **fields)
 
     for has_loss in (False, True):
-        part = LongPartition({"settle": "none"} | spec, 6)
+        part = LongPartition({"settle": "none"} | spec)
         part.record = partial(Partition.record, part)  # The second implementation does not rebuild a state.
         receive(part, saved_reports)
         saved = State.restore(part.genesis, list(part.state.items()), part.state.index)

@@ -1,4 +1,4 @@
-"""From fold version 4 on, many contracts need one write to the input log and one block."""
+"""Many contracts need one write to the input log and one block."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ import pytest
 
 from finality.core.log.accept_blocks import encode_log_record
 from finality.core.log.control_topic import ControlLog
+from finality.core.log.genesis import FOLD_VERSION
 from finality.core.quorum.replica import Replica
 from finality.core.records import COMMAND, EVENT, GENESIS, KIND, Record
 from finality.verify.refold import Refold
@@ -29,8 +30,8 @@ def contract(name, padding=0):
 class Partition:
     """A leader with its control topic, and the second implementation as a reader of both logs."""
 
-    def __init__(self, fold, commands):
-        genesis = two_sites(fold)
+    def __init__(self, commands):
+        genesis = two_sites()
         self.replica = Replica(genesis, 0, PRIMARY)
         self.refold = Refold(genesis, 0, *PRIMARY)
         self.writer = LogWriter(self.replica)
@@ -83,52 +84,48 @@ class Partition:
         return [count for count in counts if count]
 
 
-@pytest.mark.parametrize(("fold", "expected"), [(1, [1] * 4), (2, [1] * 4), (3, [1] * 4), (4, [4])])
-def test_contracts_share_a_write_and_a_block_only_from_version_4_on(fold, expected):
-    partition = Partition(fold, [contract("a"), INVALID, contract("b"), REMOVAL])
-    assert partition.batches() == expected
+def test_contracts_share_a_write_and_a_block():
+    partition = Partition([contract("a"), INVALID, contract("b"), REMOVAL])
+    assert partition.batches() == [4]
     partition.feed(EVENT, b'{"job":"t/s/i/k/1","phase":"SUCCEEDED"}')
-    assert partition.blocks() == expected
+    assert partition.blocks() == [4]
     assert list(partition.replica.fold.state.latest["default"]) == ["b"]
 
 
 def test_other_commands_are_written_alone_and_end_their_block():
     voters = {"op": "voters", "sites": [{"quorum": 2, "site": "primary", "voters": ["p2", "p3"]}]}
-    switch = {"op": "fold", "fold": 4}
-    partition = Partition(3, [contract("a"), switch, contract("b"), contract("c"), voters, contract("d"), REMOVAL])
+    switch = {"op": "fold", "fold": FOLD_VERSION}
+    partition = Partition([contract("a"), switch, contract("b"), contract("c"), voters, contract("d"), REMOVAL])
     assert partition.batches() == [1, 1, 2, 1, 2]
-    assert partition.blocks() == [1, 1, 3, 2]
+    assert partition.blocks() == [2, 3, 2]
     assert partition.replica.tip.voters_of("primary").voters == ("p2", "p3")
 
 
-@pytest.mark.parametrize(
-    ("fold", "first"), [(3, contract("a")), (3, REMOVAL), (4, {"op": "fold", "fold": 4}), (4, {"op": "contracts"})]
-)
-def test_a_block_that_continues_after_another_control_entry_is_rejected(fold, first, monkeypatch):
-    partition = Partition(fold, [first, contract("b")])
+@pytest.mark.parametrize("first", [{"op": "fold", "fold": FOLD_VERSION}, {"op": "contracts"}])
+def test_a_block_that_continues_after_another_control_entry_is_rejected(first, monkeypatch):
+    partition = Partition([first, contract("b")])
     partition.batches()
     monkeypatch.setattr(partition.replica, "certifiable", lambda last: partition.replica.number)
     assert partition.publish(partition.writer.block()) == "CUT"
 
 
 def test_a_batch_is_limited_in_number_and_in_bytes():
-    assert Partition(4, [REMOVAL] * 260).batches() == [250, 10]
+    assert Partition([REMOVAL] * 260).batches() == [250, 10]
     sizes = [200_000, 200_000, 200_000, 600_000]
-    assert Partition(4, [contract("a", size) for size in sizes]).batches() == [2, 1, 1]
+    assert Partition([contract("a", size) for size in sizes]).batches() == [2, 1, 1]
 
 
 def test_only_the_first_command_of_a_lost_batch_is_repeated_until_it_arrives():
-    partition = Partition(4, [contract(name) for name in "abcd"])
+    partition = Partition([contract(name) for name in "abcd"])
     assert partition.lead(0, is_lost=True) == 4
     assert partition.lead(SECOND) == 0
     assert [partition.lead(2 * SECOND) for _ in range(3)] == [1, 3, 0]
     assert partition.blocks() == [4]
 
 
-@pytest.mark.parametrize("fold", [3, 4])
 @pytest.mark.parametrize("others", [0, 2])
-def test_a_label_cannot_make_a_job_pass_for_a_control_entry(fold, others):
-    partition = Partition(fold, [])
+def test_a_label_cannot_make_a_job_pass_for_a_control_entry(others):
+    partition = Partition([])
     labels = {"kind": "control", "op": "voters"}
     partition.feed(EVENT, json.dumps({"job": "t/s/i/k/0", "phase": "RUNNING", "labels": labels}).encode())
     for number in range(others):

@@ -8,15 +8,16 @@ from typing import Any
 import msgspec
 import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from msgspec.structs import replace
 
 from finality.core.errors import UsageError
-from finality.core.log.accept_blocks import Block, EpochProof, VoterRow, encode_log_record
+from finality.core.log.accept_blocks import Block, VoterRow, encode_log_record
 from finality.core.log.genesis import decode_genesis, encode_genesis
 from finality.core.quorum.replica import Replica
 from finality.core.records import COMMAND, EVENT, GENESIS, KIND, Record
 from finality.core.vote_signatures import statement
 from finality.verify.refold import Refold
-from support.histories.logs import PRIMARY, VOTERS, LogWriter, two_sites
+from support.histories.logs import PRIMARY, VOTERS, LogWriter, proof_of, two_sites
 
 KEYS = {name: Ed25519PrivateKey.from_private_bytes(name.encode().ljust(32)) for name in VOTERS["primary"]}
 PUBLIC = tuple([key.public_key().public_bytes_raw().hex() for key in KEYS.values()])
@@ -87,16 +88,15 @@ def test_a_block_needs_the_signatures_of_its_voters() -> None:
 def test_a_new_epoch_needs_the_signatures_of_its_voters() -> None:
     site = Site()
     tip = site.fast.tip
-    fact = (tip.index, tip.chain, tip.position + 5, bytes(32))
-    said = statement(tip.stream, *fact)
+    proof = proof_of(tip, PRIMARY, 2, [])
+    said = statement(tip.stream, proof.index, bytes.fromhex(proof.chain), proof.position, tip.input_chain)
     signed = [VoterRow(name, "b", KEYS[name].sign(said).hex()) for name in ("p1", "p2")]
     for rows in (
         [VoterRow("p1", "b"), VoterRow("p2", "b")],
         [signed[0], VoterRow("p2", "b", signed[0].signature)],
         signed,
     ):
-        proof = EpochProof(fact[3].hex(), fact[2], rows, fact[1].hex(), fact[0])
-        leader = LogWriter(site.fast).leader(PRIMARY, epoch=2, proof=proof)
+        leader = LogWriter(site.fast).leader(PRIMARY, epoch=2, proof=replace(proof, voters=rows))
         assert site.log(encode_log_record(leader)) == (None if rows is signed else "NO_PROOF")
 
 

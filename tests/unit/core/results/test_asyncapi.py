@@ -101,7 +101,7 @@ def test_every_record_matches_one_message_of_its_topic() -> None:
 
 
 def test_the_records_of_a_retried_run_list_its_attempts() -> None:
-    part = Partition({"settle": "5ns"}, fold=5)
+    part = Partition({"settle": "5ns"})
     part.event("FAILED", attempt=1, start=1, at=2, message="no space")
     part.event("RUNNING", attempt=2, start=3, at=3)
     part.event("FAILED", attempt=2, start=3, at=4)

@@ -29,13 +29,13 @@ def row(part):
 
 
 def test_a_run_with_one_attempt_has_the_row_of_earlier_releases():
-    part = Partition(fold=5)
+    part = Partition()
     part.event("SUCCEEDED", start=1, at=2)
     assert row_of(JOB, row(part)).word == b'[1,"SUCCEEDED","SATISFIED","default",{},[],"2","","","",""]'
 
 
 def test_a_row_lists_the_attempts_without_their_texts():
-    part = Partition(fold=5)
+    part = Partition()
     for number in range(1, 31):
         part.event("FAILED", attempt=number, start=START + 10 * number, at=START + 10 * number + 5, message="x" * 900)
     stored = row_of(JOB, row(part)).word
@@ -50,7 +50,7 @@ def test_a_row_lists_the_attempts_without_their_texts():
 @pytest.mark.parametrize("seed", range(200))
 def test_the_state_gives_the_attempts_of_the_last_entry(seed):
     rng = Random(seed)
-    part = Partition(random_contract(rng), fold=5)
+    part = Partition(random_contract(rng))
     for report in random_reports(rng):
         part.tick(max(report["at"] - part.time, 1))
         part.event(**report)

@@ -16,7 +16,6 @@ from finality.options import AlertOptions, ReceiverOptions
 from finality.settings import load_context
 from finality.site.audit.stored_changes import noted_changes
 from support.api.api_case import ApiCase
-from support.api.recurring_jobs import current_fold
 from support.histories.borg_history import encoded_event
 from support.web.slack_api import TOKEN, SlackApiServer
 
@@ -60,9 +59,8 @@ def site(tmp_path, monkeypatch):
     def say(kind, ident, fields, ends):
         noted.records.put_note(note_key(kind, ident), fields, time.time_ns(), ends)
 
-    with current_fold():
-        events = [encoded_event(Event(job="acme/canonical/prod/run/1", phase="FAILED", series="load"))]
-        case = ApiCase(tmp_path, events, 1, noted=noted, say=say)
+    events = [encoded_event(Event(job="acme/canonical/prod/run/1", phase="FAILED", series="load"))]
+    case = ApiCase(tmp_path, events, 1, noted=noted, say=say)
     case.principals = {role: Principal(role, role, frozenset({"acme"})) for role in ("reader", "operator")}
     case.principals["beta"] = Principal("beta", "admin", frozenset({"beta"}))
     case.read()

@@ -12,7 +12,6 @@ from finality.core.notes import note_key
 from finality.features.series.records import BREAKS, EXCUSES
 from finality.site.audit.stored_changes import noted_changes
 from support.api.api_case import CONTRACT, ApiCase
-from support.api.recurring_jobs import current_fold
 from support.histories.borg_history import encoded_event
 
 JOB = "acme/canonical/prod/run/1"
@@ -41,9 +40,8 @@ def api(tmp_path):
     def ask(who, path, body=None):
         return client.request("POST" if body else "GET", f"/api/v1/{path}", json=body, headers={"x-who": who})
 
-    with current_fold():
-        events = [encoded_event(Event(job=JOB, phase="FAILED", series=SERIES["name"]))]
-        case = ApiCase(tmp_path, events, 1, contract=CONTRACT, noted=noted, say=say)
+    events = [encoded_event(Event(job=JOB, phase="FAILED", series=SERIES["name"]))]
+    case = ApiCase(tmp_path, events, 1, contract=CONTRACT, noted=noted, say=say)
     case.principals = {role: Principal(role, role, frozenset({"acme"})) for role in ROLES}
     case.principals |= {name: Principal(name, "admin", frozenset({name})) for name in ("beta", "gamma")}
     case.principals |= {name: Principal(name, "operator", frozenset({"acme"})) for name in LIKE_SERVICES}

@@ -1,4 +1,4 @@
-"""The wrong results that fold version 4 corrects. Each test also shows what version 3 gives."""
+"""Which values and times decide a run, including overdue, imported and rerun ones."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from finality.core.records import EVENT
 from support.histories.long_partition import DAY, HOUR, MINUTE, SECOND, START, LongPartition
 from support.histories.small_partition import BASE, JOB
 
-both = pytest.mark.parametrize("fold", [3, 4])
+ARRIVED = {"stored": str(START)}
 NO_ERRORS = {"targetState": {"metrics": {"errors": "== 0"}}}
 QUALITY = {"predicates": [{"name": "quality", "cel": 'labels.quality == "ok"'}]}
 DAILY = {"expect": {"cron": "0 5 * * *"}}
@@ -21,9 +21,9 @@ OK = {"labels": {"quality": "ok"}}
 CORRUPT = {"labels": {"quality": "corrupt"}}
 
 
-def site(fold, spec, *compensated):
+def site(spec, *compensated):
     actions = [{"on": outcome, "action": "again"} for outcome in compensated]
-    return LongPartition({"settle": "none", "compensations": actions, **spec}, fold)
+    return LongPartition({"settle": "none", "compensations": actions, **spec})
 
 
 def passes(part, duration):
@@ -39,11 +39,7 @@ def said(phase, minute, **fields):
     return {"phase": phase, "at": START + minute * MINUTE, **fields}
 
 
-def arrived(fold):
-    return {"stored": str(START)} if fold == 4 else {}
-
-
-WRONGLY_SATISFIED = {
+HIDDEN_MISSES = {
     "start and late end together": ({"deadline": "5s"}, [said("RUNNING", -600), said("SUCCEEDED", 0)], "EXPIRED"),
     "a start proves lateness": ({"deadline": "5s"}, [said("SUCCEEDED", 9, start=START)], "EXPIRED"),
     "numbered retry": (NO_ERRORS, [said("FAILED", 0, attempt=1, **GOOD), said("SUCCEEDED", 1, attempt=2)], "UNPROVEN"),
@@ -84,18 +80,17 @@ WRONGLY_SATISFIED = {
 }
 
 
-def outcome(fold, spec, events):
-    part = site(fold, spec)
+def outcome(spec, events):
+    part = site(spec)
     for event in events:
         part.event(**event)
     return part.last(JOB)["outcome"]
 
 
-@pytest.mark.parametrize("case", WRONGLY_SATISFIED)
+@pytest.mark.parametrize("case", HIDDEN_MISSES)
 def test_a_miss_is_not_satisfied_in_any_order(case):
-    spec, events, right = WRONGLY_SATISFIED[case]
-    assert outcome(3, spec, events) == "SATISFIED"
-    assert {outcome(4, spec, order) for order in permutations(events)} == {right}
+    spec, events, right = HIDDEN_MISSES[case]
+    assert {outcome(spec, order) for order in permutations(events)} == {right}
 
 
 @pytest.mark.parametrize(
@@ -111,7 +106,7 @@ def test_a_miss_is_not_satisfied_in_any_order(case):
     ],
 )
 def test_healthy_runs_are_satisfied(spec, events):
-    assert {outcome(4, spec, order) for order in permutations(events)} == {"SATISFIED"}
+    assert {outcome(spec, order) for order in permutations(events)} == {"SATISFIED"}
 
 
 @pytest.mark.parametrize(
@@ -129,54 +124,50 @@ def test_healthy_runs_are_satisfied(spec, events):
         {"expect": {"every": "1h", "reports": "end"}},
     ],
 )
-def test_new_contract_fields_need_version_4(spec):
-    assert [LongPartition(fold=fold).contract(spec)[0].get("error") for fold in (3, 4)] == ["BAD_CONTRACT", None]
+def test_both_implementations_accept_these_contract_fields(spec):
+    assert "error" not in LongPartition().contract(spec)[0]
 
 
-@both
-def test_an_unreadable_value_replaces_an_earlier_one(fold):
-    part = site(fold, NO_ERRORS)
+def test_an_unreadable_value_replaces_an_earlier_one():
+    part = site(NO_ERRORS)
     part.event(**said("RUNNING", 0, **GOOD))
     part.event(**said("", 1, metrics={"errors": "NaN"}))
-    assert part.result("SUCCEEDED", JOB) == {3: "SATISFIED", 4: "UNPROVEN"}[fold]
+    assert part.result("SUCCEEDED", JOB) == "UNPROVEN"
 
 
-@both
 @pytest.mark.parametrize("times", [{"at": START + 18 * SECOND}, {}])
-def test_a_pending_action_does_not_excuse_a_late_run(fold, times):
-    part = site(fold, {"deadline": "5s"}, "EXPIRED")
+def test_a_pending_action_does_not_excuse_a_late_run(times):
+    part = site({"deadline": "5s"}, "EXPIRED")
     part.event("RUNNING", at=START)
     passes(part, 18 * SECOND)
-    assert part.result("SUCCEEDED", JOB, **times) == {3: "SATISFIED", 4: "EXPIRED"}[fold]
+    assert part.result("SUCCEEDED", JOB, **times) == "EXPIRED"
 
 
 @pytest.mark.parametrize("compensated", [(), ("EXPIRED",)])
 @pytest.mark.parametrize(("minutes", "right"), [(50, "SATISFIED"), (70, "EXPIRED")])
 def test_an_attempt_after_the_expiry_counts_from_its_own_start(compensated, minutes, right):
-    part = site(4, {"deadline": "1h"}, *compensated)
+    part = site({"deadline": "1h"}, *compensated)
     part.event("RUNNING", at=START, attempt=1)
     passes(part, 2 * HOUR)
     assert part.result("SUCCEEDED", JOB, attempt=2, start=part.time, at=part.time + minutes * MINUTE) == right
 
 
-@both
-def test_a_rerun_does_not_inherit_metrics(fold):
-    part = site(fold, NO_ERRORS, "VIOLATED")
+def test_a_rerun_does_not_inherit_metrics():
+    part = site(NO_ERRORS, "VIOLATED")
     part.event("RUNNING", **GOOD)
     part.event("FAILED")
     part.event("SUCCEEDED", JOB + "-again", repairs=requests(part)[0])
-    assert part.last(JOB)["outcome"] == {3: "SATISFIED", 4: "UNPROVEN"}[fold]
+    assert part.last(JOB)["outcome"] == "UNPROVEN"
 
 
 def test_a_marked_job_requests_no_action():
-    part = site(4, {}, "VIOLATED")
+    part = site({}, "VIOLATED")
     assert part.result("FAILED", JOB, labels={"finality.dev/order": "a" * 32}) == "VIOLATED"
 
 
-@both
 @pytest.mark.parametrize(("limit", "times"), [("runTime", {"start": START}), ("runTime", {}), ("latency", {})])
-def test_a_hung_run_is_overdue_and_its_cancellation_is_a_miss(fold, limit, times):
-    part = site(fold, {"limits": {limit: "1h"}}, "EXPIRED", "VIOLATED")
+def test_a_hung_run_is_overdue_and_its_cancellation_is_a_miss(limit, times):
+    part = site({"limits": {limit: "1h"}}, "EXPIRED", "VIOLATED")
     part.event("RUNNING", at=START, **times)
     part.wait(HOUR)
     part.event("RUNNING", at=part.time)
@@ -184,69 +175,57 @@ def test_a_hung_run_is_overdue_and_its_cancellation_is_a_miss(fold, limit, times
     part.restart()
     part.wait(SECOND)
     shown = (part.last(JOB).get("marks"), part.last(JOB)["actual"][limit])
-    assert shown == {3: (None, "MISSING"), 4: (["OVERDUE"], "1h1s")}[fold]
+    assert shown == (["OVERDUE"], "1h1s")
     assert part.result("CANCELLED", JOB, at=part.time) == "CANCELLED"
-    assert (part.last(JOB).get("marks"), requests(part)) == ({3: None, 4: ["CUT_SHORT"]}[fold], [])
+    assert (part.last(JOB).get("marks"), requests(part)) == (["CUT_SHORT"], [])
 
 
 def test_a_cancelled_run_becomes_a_miss_when_it_gets_a_slot():
-    part = site(4, DAILY)
+    part = site(DAILY)
     assert "marks" not in part.event("CANCELLED", at=START)[0]
     (amendment,) = part.event(slot=START)
     assert amendment["class"] == "outcome"
     assert amendment["marks"] == ["CUT_SHORT"]
 
 
-@both
 @pytest.mark.parametrize("ending", ["SUCCEEDED", "FAILED"])
-def test_an_import_starts_nothing(fold, ending):
-    part = site(fold, DAILY | {"deadline": "2h", "limits": {"runTime": "1h"}}, "EXPIRED", "VIOLATED")
-    part.event("RUNNING", at=START - DAY, start=START - DAY, slot=START - DAY, **arrived(fold))
+def test_an_import_starts_nothing(ending):
+    part = site(DAILY | {"deadline": "2h", "limits": {"runTime": "1h"}}, "EXPIRED", "VIOLATED")
+    part.event("RUNNING", at=START - DAY, start=START - DAY, slot=START - DAY, **ARRIVED)
     passes(part, 59 * SECOND)
-    assert part.last(JOB).get("class") == {3: None, 4: "pending"}[fold]
-    part.event(ending, at=START - DAY + MINUTE, **arrived(fold))
-    assert bool(requests(part)) == (fold == 3)
+    assert part.last(JOB).get("class") == "pending"
+    part.event(ending, at=START - DAY + MINUTE, **ARRIVED)
+    assert not requests(part)
 
 
 @pytest.mark.parametrize("history", [False, True])
 def test_an_old_start_without_an_ending_expires_after_a_minute(history):
-    part = site(4, {"deadline": "2h"}, "EXPIRED")
-    part.event("RUNNING", at=START - DAY, history=history, **arrived(4))
+    part = site({"deadline": "2h"}, "EXPIRED")
+    part.event("RUNNING", at=START - DAY, history=history, **ARRIVED)
     passes(part, MINUTE)
     assert (part.last(JOB)["kind"], part.last(JOB).get("marks")) == (
         ("outcome", ["HISTORY"]) if history else ("command", None)
     )
 
 
-@both
-def test_a_run_that_ends_after_it_was_first_seen_is_not_history(fold):
-    part = site(fold, {}, "VIOLATED")
-    part.event("RUNNING", at=START - DAY, **arrived(fold))
+def test_a_run_that_ends_after_it_was_first_seen_is_not_history():
+    part = site({}, "VIOLATED")
+    part.event("RUNNING", at=START - DAY, **ARRIVED)
     part.days(3)
     part.event("FAILED", at=START + MINUTE)
-    assert bool(requests(part)) == (fold == 4)
+    assert requests(part)
 
 
-@both
-def test_only_the_applied_version_decides_during_a_rollout(fold):
-    part = site(fold, NO_ERRORS)
+def test_only_the_applied_version_decides_during_a_rollout():
+    part = site(NO_ERRORS)
     part.command(op="rollout", upto=100, document={**BASE, "metadata": {"name": "c"}, "spec": {"settle": "none"}})
-    assert part.result("SUCCEEDED", JOB, **BAD) == {3: "SATISFIED", 4: "VIOLATED"}[fold]
-
-
-def test_a_job_that_is_open_at_the_switch_does_not_become_overdue():
-    part = site(3, {"limits": {"runTime": "1h"}})
-    part.event("RUNNING", start=START)
-    part.command(op="fold", fold=4)
-    part.event("RUNNING", at=START)
-    passes(part, DAY)
-    assert part.last(JOB)["class"] == "pending"
+    assert part.result("SUCCEEDED", JOB, **BAD) == "VIOLATED"
 
 
 def test_a_request_has_the_labels_of_the_description_in_both_implementations():
     predicates = [{"name": "p", "cel": 'labels.quality == "ok"'}]
     actions = [{"on": "VIOLATED", "action": "again"}]
-    part = LongPartition({"settle": "5s", "predicates": predicates, "compensations": actions}, 4)
+    part = LongPartition({"settle": "5s", "predicates": predicates, "compensations": actions})
     for attempt, revision, quality in ((2, "1", "bad"), (1, "3", "ok")):
         event = {"job": JOB, "phase": "FAILED", "attempt": attempt, "revision": revision}
         part.record(EVENT, json.dumps(event | {"labels": {"quality": quality}}).encode())

@@ -1,4 +1,4 @@
-"""The certified outcome covers every attempt. Where version 4 is wrong, a test also shows what that gives."""
+"""The certified outcome covers every attempt."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ RUN_TIME = {"limits": {"runTime": "1m"}}
 ROWS = {"targetState": {"metrics": {"rows": "> 0"}}}
 
 
-def site(spec=None, fold=5, action_on=""):
+def site(spec=None, action_on=""):
     actions = [{"on": action_on, "action": "again", "budget": 2, "expires": "5m", "backoff": "1s"}] if action_on else []
-    return LongPartition({"settle": "none", "compensations": actions, **(spec or {})}, fold)
+    return LongPartition({"settle": "none", "compensations": actions, **(spec or {})})
 
 
 def passes(part, duration):
@@ -45,12 +45,11 @@ def attempts(entry):
     return [(one["number"], one["phase"], one.get("result", ""), "decides" in one) for one in entry["attempt_history"]]
 
 
-@pytest.mark.parametrize(("fold", "outcome"), [(4, "CANCELLED"), (5, "VIOLATED")])
 @pytest.mark.parametrize("settle", ["none", "30s"])
-def test_a_failure_outlasts_a_cancelled_retry(fold, outcome, settle):
+def test_a_failure_outlasts_a_cancelled_retry(settle):
     reports = [report(1, "FAILED", 0, 10), report(2, "RUNNING", 11), report(2, "CANCELLED", 11, 20)]
     for order in permutations(reports):
-        assert deliver(site({"settle": settle}, fold), order)["outcome"] == outcome
+        assert deliver(site({"settle": settle}), order)["outcome"] == "VIOLATED"
 
 
 def test_the_entry_describes_the_attempt_that_decides_and_lists_all():
@@ -81,13 +80,12 @@ def test_a_retry_that_is_queued_within_settle_keeps_the_run_open():
     assert outcomes(part) == []
 
 
-@pytest.mark.parametrize(("fold", "expected"), [(4, {"SATISFIED", "UNPROVEN", "CANCELLED"}), (5, {"SATISFIED"})])
-def test_a_further_attempt_changes_nothing_unless_it_fails(fold, expected):
-    part = site({"limits": {"runTime": "10m"}, "deadline": "10m"}, fold)
+def test_a_further_attempt_changes_nothing_unless_it_fails():
+    part = site({"limits": {"runTime": "10m"}, "deadline": "10m"})
     for one in (report(1, "SUCCEEDED", 0, 10), report(2, "RUNNING", 60), report(2, "CANCELLED", 60, 120)):
         deliver(part, [one])
     passes(part, DAY)
-    assert set(outcomes(part)) == expected
+    assert set(outcomes(part)) == {"SATISFIED"}
 
 
 @pytest.mark.parametrize("item", ["runTime", "latency", "deadline"])
@@ -184,12 +182,10 @@ def test_a_late_attempt_is_judged_by_its_own_times():
     assert entry["attempt_history"][0]["unmet"] == {"deadline": "6m40s"}
 
 
-@pytest.mark.parametrize(
-    ("fold", "left_s", "is_overdue"), [(4, 600, False), (5, 600, True), (5, 61, True), (5, 60, False)]
-)
+@pytest.mark.parametrize(("left_s", "is_overdue"), [(600, True), (61, True), (60, False)])
 @pytest.mark.parametrize("phase", ["CANCELLING", "PAUSED", "RETRYING", "PENDING"])
-def test_an_overrun_counts_after_the_run_has_left_running(fold, left_s, is_overdue, phase):
-    part = site(RUN_TIME, fold)
+def test_an_overrun_counts_after_the_run_has_left_running(left_s, is_overdue, phase):
+    part = site(RUN_TIME)
     passes(part, 10 * MINUTE)
     reports = [report(0, "RUNNING", 0), report(0, phase, 0, left_s), report(0, phase, 0, 600)]
     assert "marks" not in deliver(part, reports, 20 * SECOND)  # Its ending may still be on its way.
@@ -209,13 +205,12 @@ def test_a_run_that_is_queued_again_stays_overdue_but_one_that_never_ran_is_not(
         assert ("OVERDUE" in part.last(JOB).get("marks", ())) == has_run
 
 
-@pytest.mark.parametrize(("fold", "delta"), [(4, {}), (5, {"deadline": "UNMET"})])
-def test_a_run_that_waits_for_an_action_shows_what_it_missed(fold, delta):
-    part = site({"deadline": "4s"}, fold, action_on="EXPIRED")
+def test_a_run_that_waits_for_an_action_shows_what_it_missed():
+    part = site({"deadline": "4s"}, action_on="EXPIRED")
     part.event(**report(0, "SUCCEEDED", -600, 0))
     entry = next(entry for entry in part.entries if entry["kind"] == "delta")
-    assert entry["delta"] == delta
-    assert ("end" in entry) == (fold == 5)
+    assert entry["delta"] == {"deadline": "UNMET"}
+    assert "end" in entry
 
 
 def test_a_rerun_that_outlasts_its_request_is_overdue_and_keeps_the_budget():
@@ -236,22 +231,19 @@ def test_a_cancelled_rerun_gets_no_further_action():
     assert sum(entry["kind"] == "command" for entry in part.entries) == 1
 
 
-@pytest.mark.parametrize(
-    ("fold", "start_s", "outcome"), [(4, 4_000, "EXPIRED"), (5, 4_000, "SATISFIED"), (5, 3_500, "EXPIRED")]
-)
-def test_a_rerun_that_is_listed_alone_counts_from_its_start_if_the_deadline_had_passed(fold, start_s, outcome):
+@pytest.mark.parametrize(("start_s", "outcome"), [(4_000, "SATISFIED"), (3_500, "EXPIRED")])
+def test_a_rerun_that_is_listed_alone_counts_from_its_start_if_the_deadline_had_passed(start_s, outcome):
     listed = report(2, "SUCCEEDED", start_s, start_s + 240, created=START)
-    assert deliver(site({"deadline": "1h"}, fold), [listed])["outcome"] == outcome
+    assert deliver(site({"deadline": "1h"}), [listed])["outcome"] == outcome
 
 
-@pytest.mark.parametrize(("fold", "is_kept"), [(4, False), (5, True)])
 @pytest.mark.parametrize("attempt", [1, 2])
-def test_own_metrics_do_not_compete_with_those_of_the_run(fold, is_kept, attempt):
+def test_own_metrics_do_not_compete_with_those_of_the_run(attempt):
     metrics = {f"bytes_{number:02}": "1" for number in range(64)}
     own = {"phase": "", "metrics": {"finality.peak": "5"}}
-    entry = deliver(site(fold=fold), [own, report(attempt, "SUCCEEDED", 0, 10, metrics=metrics)])
-    assert (entry["metrics"] == metrics | own["metrics"]) == is_kept
-    assert ("marks" not in entry) == is_kept
+    entry = deliver(site(), [own, report(attempt, "SUCCEEDED", 0, 10, metrics=metrics)])
+    assert entry["metrics"] == metrics | own["metrics"]
+    assert "marks" not in entry
 
 
 @pytest.mark.parametrize("order", [1, -1])
@@ -263,34 +255,14 @@ def test_the_attempt_that_decides_is_never_dropped(order):
     assert [one["number"] for one in entry["attempt_history"]] == [1, *range(41 - MAX_LISTED, 41)]
 
 
-def test_a_run_with_one_attempt_has_the_entries_of_version_4():
-    reports = [report(1, "RUNNING", 0), report(1, "PAUSED", 0, 5), report(1, "FAILED", 0, 10, metrics={"rows": "1"})]
-    older, newer = (site(ROWS | RUN_TIME | {"settle": "5s"}, fold) for fold in (4, 5))
-    deliver(older, reports)
-    deliver(newer, reports)
-    assert [entry for entry in newer.entries if "job" in entry] == [entry for entry in older.entries if "job" in entry]
+def test_a_contract_can_have_an_empty_split():
+    assert "error" not in LongPartition().contract({"splitBy": []})[0]
 
 
-def test_a_run_from_before_the_switch_keeps_its_rules():
-    part = site(fold=4)
-    deliver(part, [report(1, "FAILED", 0, 10)])
-    part.command(op="fold", fold=5)
-    part.restart()
-    entry = deliver(part, [report(2, "CANCELLED", 20, 30)])
-    assert entry["outcome"] == "CANCELLED"
-    assert "attempt_history" not in entry
-
-
-@pytest.mark.parametrize(("fold", "error"), [(4, "BAD_CONTRACT"), (5, None)])
-def test_a_contract_can_have_an_empty_split(fold, error):
-    assert LongPartition(fold=fold).contract({"splitBy": []})[0].get("error") == error
-
-
-@pytest.mark.parametrize(("fold", "contract"), [(4, "c"), (5, "default")])
-def test_a_label_that_ingest_had_dropped_selects_no_newer_contract(fold, contract):
+def test_a_label_that_ingest_had_dropped_selects_no_newer_contract():
     labels = {f"a{number:02}": "x" for number in range(30)}
-    part = LongPartition(fold=fold)
+    part = LongPartition()
     part.event("RUNNING", at=START, labels=labels | {"b": "x", "c": "x"})
     part.contract({"selector": {"labels": {"team": "data"}}})
     part.event("FAILED", at=START + SECOND, labels=labels | {"team": "data"})
-    assert part.last(JOB)["contract"][0] == contract
+    assert part.last(JOB)["contract"][0] == "default"

@@ -1,4 +1,4 @@
-"""Both implementations agree on the rules of fold versions 5 and 6, also after they have loaded a saved state."""
+"""Both implementations agree on runs with many attempts, also after they have loaded a saved state."""
 
 from __future__ import annotations
 
@@ -48,32 +48,19 @@ def cases_in_items(items):
             yield "merged unnumbered reports"
 
 
-def crosses_switch(entries):
-    """Whether a job that was open at the switch to version 5 got its outcome after it."""
-    switch = next(place for place, entry in enumerate(entries) if entry.get("op") == "fold")
-    opened = {entry["job"] for entry in entries[:switch] if entry["kind"] == "delta"}
-    return any(entry["kind"] == "outcome" and entry["job"] in opened for entry in entries[switch:])
-
-
 @pytest.mark.slow(also_in_python=True)
 @pytest.mark.parametrize("first", [SEEDS * number for number in ROUNDS])
 def test_all_implementations_agree(first):
     reached = set()
     for seed in range(first, first + SEEDS):
-        version = 5 + seed // 9 % 2
-        history, entries = retried_history(
-            seed, 200, "ticks" if seed % 5 else "events", version, version - (seed % 4 == 0)
-        )
+        history, entries = retried_history(seed, 200, "ticks" if seed % 5 else "events")
         reached.update(cases_in_items(compare(history, restore_every=23)), cases_in_entries(entries))
-        if json.loads(history.genesis)["fold_version"] == 4 and crosses_switch(entries):
-            reached.add("open at the switch")
     assert reached == {
         "attempt timer",
         "dropped attempts",
         "expired further attempt",
         "failure that waits after a success",
         "merged unnumbered reports",
-        "open at the switch",
         "overdue",
         "overtaken attempt",
         "reopened attempt",

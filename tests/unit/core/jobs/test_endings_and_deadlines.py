@@ -1,4 +1,4 @@
-"""What fold version 2 decides otherwise: the order of endings, and the deadline that an EXPIRED job missed."""
+"""The order of endings, and the deadline that an EXPIRED job missed."""
 
 from __future__ import annotations
 
@@ -13,38 +13,38 @@ from support.histories.small_partition import JOB, Partition
 LATE = {"targetState": {"phase": "SUCCEEDED"}, "deadline": "10ns", "settle": "none"}
 
 
-def phase_of(events: list[dict[str, Any]], fold: int) -> str:
+def phase_of(events: list[dict[str, Any]]) -> str:
     """What a job that is not settled yet shows after these events."""
-    part = Partition(fold=fold, settle="1000")
+    part = Partition(settle="1000")
     for event in events:
         part.event(**event)
     return part.fold.state.jobs[JOB].phase
 
 
 @pytest.mark.parametrize(
-    ("events", "before", "now"),
+    ("events", "phase"),
     [
-        ([{"phase": "SUCCEEDED", "at": 3}, {"phase": "RUNNING", "at": 5}], "RUNNING", "SUCCEEDED"),
-        ([{"phase": "CANCELLED"}, {"phase": "RUNNING", "at": 5}], "RUNNING", "CANCELLED"),
+        ([{"phase": "SUCCEEDED", "at": 3}, {"phase": "RUNNING", "at": 5}], "SUCCEEDED"),
+        ([{"phase": "CANCELLED"}, {"phase": "RUNNING", "at": 5}], "CANCELLED"),
         (
             [{"phase": "SKIPPED", "at": 1, "attempt": 1}, {"phase": "PENDING", "at": 9, "attempt": 1}],
-            *("PENDING", "SKIPPED"),
+            "SKIPPED",
         ),
-        ([{"phase": "FAILED", "at": 8, "attempt": 1}, {"phase": "RUNNING", "at": 2, "attempt": 2}], *2 * ("RUNNING",)),
-        ([{"phase": "FAILED", "at": 3}, {"phase": "SUCCEEDED", "at": 4}], *2 * ("SUCCEEDED",)),
-        ([{"phase": "FAILED", "revision": 3}, {"phase": "RUNNING", "revision": 4}], *2 * ("RUNNING",)),
-        ([{"phase": "SUCCEEDED", "at": 3}, {"deleted": True, "at": 9}], "CANCELLED", "SUCCEEDED"),
-        ([{"phase": "RUNNING", "at": 9}, {"deleted": True, "at": 3}], "RUNNING", "CANCELLED"),
-        ([{"phase": "UNKNOWN", "at": 9}, {"phase": "FAILED"}], *2 * ("FAILED",)),
+        ([{"phase": "FAILED", "at": 8, "attempt": 1}, {"phase": "RUNNING", "at": 2, "attempt": 2}], "RUNNING"),
+        ([{"phase": "FAILED", "at": 3}, {"phase": "SUCCEEDED", "at": 4}], "SUCCEEDED"),
+        ([{"phase": "FAILED", "revision": 3}, {"phase": "RUNNING", "revision": 4}], "RUNNING"),
+        ([{"phase": "SUCCEEDED", "at": 3}, {"deleted": True, "at": 9}], "SUCCEEDED"),
+        ([{"phase": "RUNNING", "at": 9}, {"deleted": True, "at": 3}], "CANCELLED"),
+        ([{"phase": "UNKNOWN", "at": 9}, {"phase": "FAILED"}], "FAILED"),
     ],
 )
-def test_an_ending_outranks_open_states_of_its_attempt(events: list[dict[str, Any]], before: str, now: str) -> None:
+def test_an_ending_outranks_open_states_of_its_attempt(events: list[dict[str, Any]], phase: str) -> None:
     for order in itertools.permutations(events):
-        assert (phase_of(list(order), 1), phase_of(list(order), 2)) == (before, now)
+        assert phase_of(list(order)) == phase
 
 
 def test_expired_job_reports_its_deadline_and_elapsed_time() -> None:
-    part = Partition(LATE, fold=2)
+    part = Partition(LATE)
     part.event("RUNNING", at=1)
     part.tick()
     said = part.tick(25)[-1]
@@ -55,7 +55,7 @@ def test_expired_job_reports_its_deadline_and_elapsed_time() -> None:
 
 
 def test_ending_after_the_deadline_amends_the_elapsed_time() -> None:
-    part = Partition(LATE, fold=2)
+    part = Partition(LATE)
     part.event("RUNNING", at=1)
     part.tick()
     part.tick(11)
@@ -67,7 +67,7 @@ def test_ending_after_the_deadline_amends_the_elapsed_time() -> None:
 
 
 def test_timely_ending_reported_late_amends_expired_to_satisfied() -> None:
-    part = Partition(LATE, fold=2)
+    part = Partition(LATE)
     part.event("RUNNING", at=1)
     part.tick()
     part.tick(11)
@@ -79,7 +79,7 @@ def test_timely_ending_reported_late_amends_expired_to_satisfied() -> None:
 
 def test_a_delta_that_waits_for_a_compensation_names_the_deadline() -> None:
     rerun = {"on": "EXPIRED", "action": "rerun", "backoff": "5ns", "budget": 1}
-    part = Partition({**LATE, "compensations": [rerun]}, fold=2)
+    part = Partition({**LATE, "compensations": [rerun]})
     part.event("RUNNING", at=1)
     part.tick()
     said = next(entry for entry in part.tick(12) if entry["kind"] == "delta")
@@ -88,18 +88,9 @@ def test_a_delta_that_waits_for_a_compensation_names_the_deadline() -> None:
     assert said["delta"]["deadline"] == "UNMET"
 
 
-def test_jobs_expired_under_version_1_never_get_a_deadline_item() -> None:
-    part = Partition(LATE)
-    part.event("RUNNING", at=1)
-    part.tick()
-    assert part.tick(25)[-1]["delta"] == {"phase": "UNMET"}
-    assert "error" not in part.command(op="fold", fold=2)[-1]
-    assert "deadline" not in part.event("RUNNING", at=2, word="still")[-1]["delta"]
-
-
 @pytest.mark.parametrize("is_early", [True, False])
 def test_a_deadline_counts_from_the_slot_whenever_that_becomes_known(is_early: bool) -> None:
-    part = Partition({**LATE, "expect": {"cron": "0 5 * * *"}}, fold=2)
+    part = Partition({**LATE, "expect": {"cron": "0 5 * * *"}})
     part.tick(12)
     part.event("RUNNING", at=12, **({"slot": 5} if is_early else {}))
     part.tick()
@@ -112,28 +103,19 @@ def test_a_deadline_counts_from_the_slot_whenever_that_becomes_known(is_early: b
 
 
 def test_deadline_from_slot_expires_a_job_unless_it_ended_in_time() -> None:
-    part = Partition(LATE, fold=2)
+    part = Partition({**LATE, "expect": {"cron": "0 5 * * *"}})
     part.tick(20)
     part.event("RUNNING", at=20)
-    said = part.event(slot=5)[-1]
+    part.event(slot=5)
+    part.tick()
+    said = part.tick(60 * 10**9)[-1]
     assert said["outcome"] == "EXPIRED"
     assert said["expected"]["deadline"] == "<= 10ns"
     assert part.event("SUCCEEDED", at=20, end=14)[-1]["outcome"] == "SATISFIED"
 
 
-def test_version_1_rejects_slots_and_expect_contracts() -> None:
-    expecting = {"expect": {"cron": "0 5 * * *"}}
-    part = Partition()
-    assert part.contract(expecting)[-1]["error"] == "BAD_CONTRACT"
-    assert part.event("RUNNING", slot=5)[-1]["code"] == "BAD_EVENT"
-    part.command(op="fold", fold=2)
-    assert "error" not in part.contract(expecting)[-1]
-    assert part.event("RUNNING", slot=5)[-1]["kind"] == "delta"
-
-
-@pytest.mark.parametrize("fold", [1, 2])
-def test_job_table_entry_matches_the_log_entry(fold: int) -> None:
-    part = Partition(LATE, fold=fold)
+def test_job_table_entry_matches_the_log_entry() -> None:
+    part = Partition(LATE)
     part.event("RUNNING", at=1)
     part.tick()
     said = part.tick(25)[-1]

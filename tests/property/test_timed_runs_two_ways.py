@@ -1,4 +1,4 @@
-"""Both implementations agree on the rules of fold version 4, also after they have loaded a saved state."""
+"""Both implementations agree on values, limits, imports and reruns, also after they have loaded a saved state."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from finality.core.contracts.contract import compile_contract
 from finality.core.event import decode_event
 from finality.core.jobs.job import NO_TIME, Job
 from finality.core.jobs.serialize_job import export_job
+from finality.core.log.genesis import FOLD_VERSION
 from support.histories.three_ways import compare
 from support.histories.timed_runs import contract, event, timed_history
 
@@ -23,9 +24,7 @@ ROUNDS = range(int(os.environ.get("FINALITY_EFFORT", "0")) or 1)
 def test_all_implementations_agree(first):
     reached = set()
     for seed in range(first, first + 40):
-        history, entries = timed_history(
-            seed, log_time="ticks" if seed % 5 else "events", version=4, first=4 - (seed % 4 == 0)
-        )
+        history, entries = timed_history(seed, log_time="ticks" if seed % 5 else "events")
         compare(history)
         contracts = {}
         for entry in entries:
@@ -45,6 +44,6 @@ def test_values_do_not_depend_on_the_order_or_repetition_of_events():
         for order in (events, rng.sample(events * 2, 16)):
             job = Job(events[0].job, rules, is_v4=True)
             for one in order:
-                job.merge(one, int(one.at or NO_TIME), version=4)
+                job.merge(one, int(one.at or NO_TIME), version=FOLD_VERSION)
             found.append((export_job(job), job.more().metrics))
         assert found[0] == found[1], seed
