@@ -240,9 +240,10 @@ def test_a_limit_is_met_up_to_its_last_nanosecond() -> None:
 def test_a_tombstone_stays_for_the_whole_memory() -> None:
     """As old as the memory is not older than it."""
     for now, kept in ((15, True), (16, False)):
-        part = Partition(AT_ONCE, digest_every=4, memory="5", log_time="events")
+        part = Partition(AT_ONCE, digest_every=1, memory="5")
+        part.tick(10)
         part.event("SUCCEEDED", at=10)
-        part.event("RUNNING", "default/s/i/run/2", at=now)
+        part.tick(now - 10)
         assert (JOB in part.fold.state.tombstones) == kept
 
 

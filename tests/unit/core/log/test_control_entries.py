@@ -51,7 +51,7 @@ class Two:
             assert self.fast.read_log(Record(0, 0, None, record, ()))
             assert self.slow.feed_log(record, ()) is None
             block = writer.block(1_000)
-            if block is None:
+            if block is None or self.fast.tip.active != PRIMARY:
                 return
             record = encode_log_record(block)
 
@@ -69,7 +69,8 @@ def test_an_epoch_lists_all_source_marks_within_the_entry_size_limit(marks: int)
     assert [document["op"] for document in documents] == ["sources"] * ((max(marks, 1) - 1) // 100) + ["epoch"]
     assert max(map(len, entries)) <= MAX_ENTRY_BYTES
     two.publish()
-    assert two.fast.tip.index == two.fast.number
+    assert two.fast.tip.active.site == "dr"
+    assert all(b'"kind":"digest"' in row.entry for row in two.fast.window)  # The new site publishes what follows.
 
 
 def test_a_fold_version_applies_from_the_entry_after_its_command() -> None:

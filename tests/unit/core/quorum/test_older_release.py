@@ -15,7 +15,7 @@ from finality.core.records import BLOCK, COMMAND, KIND, LEADER, Record
 from support.histories.borg_history import HOME, event_records, genesis, initial_records, sample_events
 
 NEWER = FOLD_VERSION + 1
-LINE = f"this site uses fold version {NEWER}, but this release supports only .*{FOLD_VERSION}; install a newer release"
+LINE = f"this site uses fold version {NEWER}, but this release supports only .*{FOLD_VERSION}; upgrade it"
 
 
 @pytest.fixture
