@@ -238,12 +238,13 @@ def test_a_limit_is_met_up_to_its_last_nanosecond() -> None:
 
 
 def test_a_tombstone_stays_for_the_whole_memory() -> None:
-    """As old as the memory is not older than it."""
-    for now, kept in ((15, True), (16, False)):
+    """A job's age counts from the first tick after its end. As old as the memory is not older than it."""
+    for age_ns, kept in ((5, True), (6, False)):
         part = Partition(AT_ONCE, digest_every=1, memory="5")
         part.tick(10)
         part.event("SUCCEEDED", at=10)
-        part.tick(now - 10)
+        part.tick()
+        part.tick(age_ns)
         assert (JOB in part.fold.state.tombstones) == kept
 
 
