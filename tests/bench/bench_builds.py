@@ -31,7 +31,7 @@ class Build(NamedTuple):
     def call(self, function: Callable[..., Any], *arguments: object) -> Any:
         """Call a function in a new process. Its arguments and its result are JSON."""
         command = [sys.executable, "-c", _CALL.format(function.__module__, function.__name__), json.dumps(arguments)]
-        done = subprocess.run(command, stdout=subprocess.PIPE, env=self.variables, timeout=600, check=True)
+        done = subprocess.run(command, stdout=subprocess.PIPE, env=self.variables, timeout=3_600, check=True)
         return json.loads(done.stdout.splitlines()[-1])
 
     def service(self, config: Path, *words: str) -> Running:

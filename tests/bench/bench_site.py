@@ -75,13 +75,19 @@ def new_site(
     **options: int,
 ) -> tuple[OpenSite, Path]:
     """A namespace of its own, and the path of its context file."""
+    path = write_context(stack, namespace, voters)
+    context = load_context(str(path))
+    apply_setup(context, partitions, log_time, "primary", memory_days=3650, **options)
+    return open_site(context, "primary"), path
+
+
+def write_context(stack: Stack, namespace: str, voters: Sequence[str] = ("r1",)) -> Path:
+    """Write the context file of a namespace, and return its path."""
     path = stack.home / f"{namespace}.toml"
     lines = [line for line in stack.context_path.read_text().splitlines() if not line.startswith("namespace")]
     lines = [f"voters = {json.dumps(list(voters))}" if line.startswith("voters") else line for line in lines]
     path.write_text("\n".join([f'namespace = "{namespace}"', *lines]) + "\n")
-    context = load_context(str(path))
-    apply_setup(context, partitions, log_time, "primary", memory_days=3650, **options)
-    return open_site(context, "primary"), path
+    return path
 
 
 class Follower:

@@ -144,11 +144,11 @@ class _HashingSink:
         self._real.close()
 
 
-def fill(config: str, runs: int) -> None:
+def fill(config: str, runs: int, new_replica=Replica) -> None:
     """Write the input, the certified log and the saved state of a partition with so many finished runs."""
     site = open_site(load_context(config), "primary")
     spare_collector()
-    replica = Replica(site.genesis_value, 0, site.home)
+    replica = new_replica(site.genesis_value, 0, site.home)
     replica.feed(next(read_to_end(site.kafka, site.names.topic("input"), 0)))
     appenders = [KafkaAppender(site.kafka, site.names.topic(kind), linger_ms=50) for kind in ("input", "log")]
     voter = _SoleVoter(replica, [1, 0], lambda partition, tell: state_sink_of(site, partition, tell), appenders)
@@ -171,7 +171,8 @@ def _megabytes(field: str) -> float:
     return int(Path("/proc/self/status").read_text().partition(f"{field}:")[2].split()[0]) * 1_024 / 10**6
 
 
-def _peak_mb() -> float:
+def peak_mb() -> float:
+    """The peak memory of this process, without the files that it has mapped."""
     return _megabytes("VmHWM") - _megabytes("RssFile")
 
 
@@ -179,7 +180,7 @@ def read_whole_state(config: str, purpose: str) -> float:
     """Write a snapshot, or load the state as `finality jobs close` does. Return the peak memory."""
     site = open_site(load_context(config), "primary")
     {"snapshot": keep_snapshot, "jobs close": current_state}[purpose](site, 0)
-    return _peak_mb()
+    return peak_mb()
 
 
 def _pad_keys(state, keys: int) -> None:
@@ -203,7 +204,7 @@ def measure(config: str, runs: int, folder: str, more: int, keys: int) -> dict[s
         files = StateFolder(Path(folder), site, "r1")
     began_s = time.process_time()
     loaded = recover(*place, [0], *([files.open] if files else []))[0]
-    found = {"start_s": time.process_time() - began_s, "start_peak_mb": _peak_mb()}
+    found = {"start_s": time.process_time() - began_s, "start_peak_mb": peak_mb()}
     replica = loaded.replica
     assert len(replica.fold.state.tombstones) == runs
     if not more:

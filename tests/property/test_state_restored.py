@@ -15,14 +15,17 @@ from msgspec import structs
 from msgspec.structs import replace
 
 from finality.core.interfaces import NoStepHook
+from finality.core.jobs.serialize_state_items import fold_version_in
 from finality.core.log.accept_blocks import Leader, VoterRow, encode_log_record
 from finality.core.quorum.check_saved_state import check_input, commit_of, find_block, restore_state
 from finality.core.quorum.replica import Replica, Start
 from finality.core.quorum.state_topic import MARKER, CommitRecord, Contents, encode_commit
 from finality.core.records import Record
+from finality.verify.refolded_state import RefoldedState
 from finality.workers.reconciler.flusher import Flusher
 from support.histories.drawn import HOME, History, HistoryOptions, build, histories, seeds
 from support.histories.effort import search_settings
+from support.histories.every_generator import histories_of
 from support.histories.state_topic import StateTopic
 
 
@@ -35,7 +38,7 @@ class Line:
         self.input = [replace(row, offset=offset) for offset, row in enumerate(stays)]
         self.log: list[Record] = []
         self.topic = StateTopic()
-        self.replicas = [Replica(self.genesis, 0, HOME) for _ in range(2)]
+        self.replicas = [Replica(self.genesis, 0, HOME, earlier=RefoldedState) for _ in range(2)]
         if rng.random() < 0.5:  # Both replicas have the same digests, so one journal answers for both.
             self.topic.journal = self.replicas[0].journal
         size = rng.choice((1, 2, 500))
@@ -98,7 +101,7 @@ class Line:
         reason = check_input(self.input[marker.offset], HOME, marker)
         if reason:
             return reason
-        state = restore_state(contents, self.genesis, marker)
+        state = restore_state(contents, self.genesis, marker, earlier=RefoldedState)
         if isinstance(state, str):
             return state
         replica = Replica.restore(self.genesis, 0, HOME, Start(state, marker.chain, marker.after, block))
@@ -125,29 +128,44 @@ def same(one: Replica, other: Replica) -> None:
     assert list(one.fold.state.tombstones) == list(other.fold.state.tombstones)
 
 
+def restore_at_every_step(history: History, seed: int) -> set[int]:
+    """Only before the first flush is there nothing to restore. Return the fold versions of the restored states."""
+    line = Line(history, random.Random(seed))
+    versions = set()
+    while line.fed < len(line.input):
+        line.go()
+        contents = line.topic.contents()
+        found = line.begin(contents)
+        if versions or any(record.key == MARKER for record in line.topic.records):
+            assert isinstance(found, Replica), found
+            same(found, line.replicas[0])
+            versions.add(fold_version_in(commit_of(contents, line.genesis, 0).header))
+        else:
+            assert found == "NO_FLUSH"
+    return versions
+
+
 @pytest.mark.slow
 def test_replica_restores_from_the_state_topic_after_any_flush() -> None:
-    """Only before the first flush is there nothing to restore. A short history may never get that far."""
-    restored: list[bool] = []
+    """A short history may never get as far as its first flush."""
+    restored: list[set[int]] = []
 
     @search_settings(40)
     @given(histories(), seeds)
     def check(history: History, seed: int) -> None:
-        line = Line(history, random.Random(seed))
-        has_flush = False
-        while line.fed < len(line.input):
-            line.go()
-            has_flush = has_flush or any(record.key == MARKER for record in line.topic.records)
-            found = line.begin(line.topic.contents())
-            if has_flush:
-                assert isinstance(found, Replica), found
-                same(found, line.replicas[0])
-            else:
-                assert found == "NO_FLUSH"
-        restored.append(has_flush)
+        restored.append(restore_at_every_step(history, seed))
 
     check()
     assert any(restored), "no history was flushed"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("first", range(1, 7))
+def test_replica_restores_before_during_and_after_the_switch_to_version_7(first: int) -> None:
+    found = histories_of(first, 7, first)
+    chosen = [history for name, history in found.items() if name.startswith(("drawn", "retried", "rollouts"))]
+    versions = set().union(*(restore_at_every_step(history, first) for history in chosen))
+    assert {first, 7} <= versions
 
 
 def flushed(seed: int) -> Line:

@@ -7,17 +7,17 @@ last part is written only after all others were acknowledged, so a writer that i
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import closing
-from hashlib import sha256
 from itertools import chain
 from pathlib import Path
-from typing import NamedTuple
 
 from finality.core.errors import DependencyError, UsageError
+from finality.core.jobs.storage import Blobs
 from finality.core.names import Names
-from finality.core.quorum.snapshot import Snapshot, Unreadable, items_match, read_snapshot, snapshot_bytes, snapshot_of
-from finality.core.quorum.state_topic import CommitRecord, Contents, decode_commit
+from finality.core.quorum.snapshot import Snapshot, Unreadable, hash_of, items_match, read_snapshot, snapshot_of
+from finality.core.quorum.state_topic import Contents, decode_commit
 from finality.core.records import Record
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.connection import KafkaSettings
@@ -25,7 +25,6 @@ from finality.kafka.client.read_to_end import describe, end_offsets, last_record
 from finality.kafka.setup.topic_plan import write_limit
 from finality.state_files.temporary import temporary_blobs
 
-_PART = 900_000  # bytes
 _KEY = re.compile(rb"([0-9a-f]{64}) ([0-9]{1,6}) ([0-9]{1,6})")
 _TIMEOUT_S = 60.0
 _REREADS = 5
@@ -43,36 +42,17 @@ def why_unavailable(settings: KafkaSettings, names: Names) -> str:
     return ""
 
 
-class _Checkpoint(NamedTuple):
-    """A saved state whose items add up to the digest in its commit record."""
+def read_checkpoint(
+    settings: KafkaSettings, names: Names, partition: int, folder: Path | None = None
+) -> Snapshot | Unreadable | None:
+    """The checkpoint in the `state` topic as a snapshot, or None if there is none yet.
 
-    marker: CommitRecord
-    contents: Contents
-    origin: str
-
-
-def read_checkpoint(settings: KafkaSettings, names: Names, partition: int) -> Snapshot | Unreadable | None:
-    """The checkpoint in the `state` topic as a snapshot, or None if there is none yet."""
-    found = _read_checkpoint(settings, names, partition, None)
-    return snapshot_of(found.marker, found.contents.items(), found.origin) if isinstance(found, _Checkpoint) else found
-
-
-def copy_checkpoint(settings: KafkaSettings, names: Names, partition: int, folder: Path | None) -> Unreadable | bool:
-    """Append the checkpoint as a snapshot, through temporary files in `folder`. Return False if there is none yet."""
-    found = _read_checkpoint(settings, names, partition, folder)
-    if not isinstance(found, _Checkpoint):
-        return found or False
-    _write_parts(settings, names, partition, snapshot_bytes(found.marker, found.contents.items()), folder)
-    return True
-
-
-def _read_checkpoint(
-    settings: KafkaSettings, names: Names, partition: int, folder: Path | None
-) -> _Checkpoint | Unreadable | None:
+    It is kept in temporary files in `folder`.
+    """
     topic = names.topic("state")
     contents = Contents(temporary_blobs(folder))
     read = 0
-    found: _Checkpoint | Unreadable | None = None
+    found: Snapshot | Unreadable | None = None
     for _ in range(_REREADS):  # Compaction may have removed a value whose replacement is beyond the end read so far.
         end = end_offsets(settings, topic, (partition,), "read_committed")[partition]
         if end <= read:
@@ -80,13 +60,13 @@ def _read_checkpoint(
         for record in read_to_end(settings, topic, partition, read or "beginning", "read_committed", upto=end):
             contents.read(record.key, record.value)
         read = end
-        found = _checkpoint_in(contents, f"the checkpoint in {topic}")
-        if isinstance(found, _Checkpoint):
+        found = _checkpoint_in(contents, f"the checkpoint in {topic}", folder)
+        if isinstance(found, Snapshot):
             break
     return found
 
 
-def _checkpoint_in(contents: Contents, origin: str) -> _Checkpoint | Unreadable | None:
+def _checkpoint_in(contents: Contents, origin: str, folder: Path | None) -> Snapshot | Unreadable | None:
     if contents.marker is None:
         return None
     marker = decode_commit(contents.marker)
@@ -97,31 +77,17 @@ def _checkpoint_in(contents: Contents, origin: str) -> _Checkpoint | Unreadable 
             return Unreadable(origin, "its items do not match its digest")
     except ValueError as error:
         return Unreadable(origin, str(error))
-    return _Checkpoint(marker, contents, origin)
+    return snapshot_of(marker, contents.items(), origin, temporary_blobs(folder))
 
 
 def write_snapshot(settings: KafkaSettings, names: Names, partition: int, snapshot: Snapshot) -> None:
     """Append a snapshot. Raises `DependencyError` unless all of it was acknowledged."""
-    _write_parts(settings, names, partition, (snapshot.data,), None)
-
-
-def _write_parts(
-    settings: KafkaSettings, names: Names, partition: int, pieces: Iterable[bytes], folder: Path | None
-) -> None:
-    parts = temporary_blobs(folder)  # Each key needs the hash and the number of all parts.
-    whole = sha256()
-    rest = bytearray()
-    for piece in pieces:
-        whole.update(piece)
-        rest += piece
-        while len(rest) > _PART:
-            parts[len(parts)] = bytes(rest[:_PART])
-            del rest[:_PART]
-    parts[len(parts)] = bytes(rest)
+    parts = snapshot.parts
+    name = hash_of(parts)
     appender = KafkaAppender(settings, names.snapshots, max_bytes=write_limit("snapshots"), message_timeout_s=30)
     with closing(appender):
         for number in range(len(parts)):
-            appender.append(partition, f"{whole.hexdigest()} {number} {len(parts)}".encode(), parts[number], ())
+            appender.append(partition, f"{name} {number} {len(parts)}".encode(), parts[number], ())
             unanswered = appender.flush(_TIMEOUT_S)
             error = next((report.error for report in appender.poll() if report.error), "")
             if unanswered or error:
@@ -162,7 +128,7 @@ def continued_snapshots(settings: KafkaSettings, names: Names, partition: int) -
 
 def snapshots_in(records: Iterable[Record], topic: str) -> Iterator[Snapshot | Unreadable]:
     """The snapshots in the retained records of a partition. One whose first parts have expired is left out."""
-    pending: dict[bytes, dict[int, bytes]] = {}
+    pending: defaultdict[bytes, Blobs] = defaultdict(temporary_blobs)
     complete: set[bytes] = set()  # Two writers may have stored the same snapshot.
     may_be_cut: bool | None = None
     for record in records:
@@ -174,15 +140,14 @@ def snapshots_in(records: Iterable[Record], topic: str) -> Iterator[Snapshot | U
             continue
         if key[1] in complete:
             continue
-        parts = pending.setdefault(key[1], {})
+        parts = pending[key[1]]
         parts[int(key[2])] = record.value or b""
         if int(key[2]) + 1 < int(key[3]):
             continue
-        data = b"".join([part for _, part in sorted(parts.items())])
-        if sha256(data).hexdigest().encode() == key[1]:
+        if hash_of(parts).encode() == key[1]:
             complete.add(key[1])
             del pending[key[1]]
-            yield read_snapshot(data, origin)
+            yield read_snapshot(parts, origin)
         elif not may_be_cut or 0 in parts:
             yield Unreadable(origin, "its bytes do not match the hash in its key")
         may_be_cut = may_be_cut and 0 not in parts

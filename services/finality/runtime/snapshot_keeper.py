@@ -13,7 +13,7 @@ from pathlib import Path
 from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import Failed, FinalityError
 from finality.core.quorum.snapshot import Unreadable
-from finality.kafka.snapshots_topic import copy_checkpoint, last_snapshot_at, why_unavailable
+from finality.kafka.snapshots_topic import last_snapshot_at, read_checkpoint, why_unavailable, write_snapshot
 from finality.runtime.service_log import SERVICE_LOG
 from finality.site.open_site import OpenSite
 
@@ -31,10 +31,13 @@ def keep_snapshot(site: OpenSite, partition: int, interval_s: float = 0.0, folde
     last = last_snapshot_at(site.kafka, site.names, partition) / 1000
     if abs(now - last) < interval_s:  # A time far in the future came from a wrong clock.
         return last + interval_s
-    found = copy_checkpoint(site.kafka, site.names, partition, folder)
+    found = read_checkpoint(site.kafka, site.names, partition, folder)
     if isinstance(found, Unreadable):
         raise Failed(f"{found.origin} is damaged: {found.reason}")
-    return now + interval_s if found else now
+    if found is None:
+        return now
+    write_snapshot(site.kafka, site.names, partition, found)
+    return now + interval_s
 
 
 class SnapshotKeeper:

@@ -160,9 +160,10 @@ def test_input_that_arrives_after_its_block_is_waited_for(history: AgedHistory) 
 
 
 def parts(snapshot: Snapshot) -> list[tuple[bytes, bytes]]:
-    name = sha256(snapshot.data).hexdigest().encode()
-    half = len(snapshot.data) // 2
-    return [(name + b" 0 2", snapshot.data[:half]), (name + b" 1 2", snapshot.data[half:])]
+    (data,) = snapshot.parts.values()
+    name = sha256(data).hexdigest().encode()
+    half = len(data) // 2
+    return [(name + b" 0 2", data[:half]), (name + b" 1 2", data[half:])]
 
 
 def test_expired_and_unfinished_snapshots_are_not_reported_as_damaged(history: AgedHistory) -> None:

@@ -22,7 +22,7 @@ from finality.core.errors import IntegrityFault, UsageError
 from finality.core.log.accept_input import Home
 from finality.core.log.control_topic import ControlLog
 from finality.core.log.genesis import decode_genesis
-from finality.core.quorum.snapshot import Snapshot, Unreadable, read_snapshot
+from finality.core.quorum.snapshot import Snapshot, Unreadable, in_order, read_snapshot
 from finality.core.records import Record
 from finality.features.archive.store import Store
 
@@ -194,7 +194,7 @@ class Track:
     def add_snapshot(self, snapshot: Snapshot, now: int) -> int:
         """Write a snapshot. Returns its size."""
         after = snapshot.marker.offset + 1
-        return self._add(Span(after, after), now, "state.gz", snapshot.data)
+        return self._add(Span(after, after), now, "state.gz", b"".join(in_order(snapshot.parts)))
 
     def _add(self, span: Span, time: int, extension: str, data: bytes) -> int:
         file = File(*span, min(max(time, 0), 10**13 - 1), _hash(data), extension)
@@ -217,7 +217,7 @@ class Track:
     def snapshots(self, files: Iterable[File] | None = None) -> Iterator[Snapshot | Unreadable]:
         """Read the state snapshots in `files`, or in all of the partition's files."""
         for file in self.files if files is None else files:
-            yield read_snapshot(self.read(file), f"the snapshot {self.folder}/{file.name}")
+            yield read_snapshot({0: self.read(file)}, f"the snapshot {self.folder}/{file.name}")
 
     def read(self, file: File) -> bytes:
         """A file's bytes. Raises `IntegrityFault` unless they have the hash in its name."""

@@ -15,9 +15,11 @@ from finality.core.log.accept_blocks import LogTip
 from finality.core.log.control_topic import ControlLog, Numbered
 from finality.core.log.genesis import decode_genesis
 from finality.core.log.read_entries import CertifiedEntry
+from finality.core.quorum.earlier_fold import fold_of, readable
 from finality.core.quorum.replica import AcceptedBlock
 from finality.core.quorum.resume_after_input_loss import start_after_loss
-from finality.core.records import KIND, TICK
+from finality.core.records import COMMAND, KIND, TICK
+from finality.verify.refolded_state import RefoldedState
 from support.histories.attempted_runs import let_timers_fire
 from support.histories.drawn import HistoryOptions, build
 from support.histories.long_partition import HOUR, SECOND, START, LongPartition
@@ -79,6 +81,42 @@ def test_no_certified_result_is_lost_or_given_twice(seed):
         said = [entry.decoded() for entry in fold_all(later, [record], control)]
         assert not [row for row in said if row["kind"] == "outcome" and row["job"] in final]
         final &= set(rebuilt.tombstones)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("first", range(1, 6))
+@pytest.mark.parametrize("seed", range(6))
+def test_a_site_that_has_not_switched_continues_after_a_loss_and_then_switches(seed, first):
+    rng = random.Random(seed)
+    history = build(rng, [rng.randrange(2**32) for _ in range(90)], HistoryOptions(fold=first))
+    genesis = decode_genesis(history.genesis)
+    control = ControlLog()
+    records = [record for record in history.records if b'"op": "fold"' not in (record.value or b"")]
+    saved_at, lost_upto = sorted(rng.sample(range(len(records)), 2))
+    fold = fold_of(genesis, RefoldedState(genesis))
+    fold_all(fold, records[:saved_at], control)
+    saved = readable(RefoldedState.restore(genesis, list(fold.state.items()), fold.state.index))
+    entries = fold_all(fold, records[saved_at:lost_upto], control)
+    real = fold.state
+    tip = LogTip(b"", real.sites, real.active, fold=first, index=real.index, position=real.position)
+    block = AcceptedBlock(0, tip, tip, 0, 1)
+
+    rebuilt = start_after_loss(genesis, saved, entries, block, control, {}, earlier=RefoldedState).state
+
+    assert rebuilt.fold_version == first
+    assert set(real.tombstones) <= set(rebuilt.tombstones)
+    later = fold_of(genesis, rebuilt)
+    final = set(rebuilt.tombstones)
+    for record in records[lost_upto:]:
+        said = [entry.decoded() for entry in fold_all(later, [record], control)]
+        assert not [row for row in said if row["kind"] == "outcome" and row["job"] in final]
+        final &= {key for key in final if rebuilt.at_digest("j/" + key)}
+    order = {"epoch": rebuilt.control_epoch, "number": rebuilt.control_number + 1, "op": "fold", "fold": 7}
+    later.step(rebuilt.position + 1, COMMAND, None, json.dumps(order).encode(), ())
+    switched = fold_of(genesis, rebuilt)
+    assert isinstance(switched, Fold)
+    assert not final & set(switched.state.jobs)
+    assert len(switched.state.tombstones) >= min(len(final), genesis.parameters.max_finished)
 
 
 def test_a_failure_that_waits_for_its_retry_is_still_published():
