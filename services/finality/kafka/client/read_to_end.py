@@ -29,6 +29,7 @@ from finality.kafka.client.shared_admin import shared_admin
 from finality.kafka.client.watch import Edge, ask, ask_offsets, describe_patiently, list_offsets, offsets_at_once
 
 _BATCH = 5_000
+_PREFETCH_KB = 4_096  # One partition arrives in fetches of 1 MB, so a longer queue would only cost memory.
 _TIMEOUT_S = 15.0
 _WARM_UP_S = 2.0
 _SHORT = 1_024  # A read of up to this many offsets is held in memory as a whole, unless it has too many bytes.
@@ -125,6 +126,7 @@ def messages_to_end(
         yield from batches
         return
     config = {**CONSUMER, "isolation.level": isolation, "enable.partition.eof": True}
+    config["queued.max.messages.kbytes"] = _PREFETCH_KB
     consumer, _ = open_consumer(settings, f"{topic}.tail", config)
     where = f"topic {topic} at {settings.servers}, partition {partition}"
     try:
