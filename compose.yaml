@@ -16,7 +16,9 @@ x-service: &service
   security_opt: ["no-new-privileges:true"]
   stop_grace_period: 30s
   mem_limit: 1g
-  environment: &environment {FINALITY_FOLLOW_ROLE: "true"}
+  environment: &environment
+    FINALITY_FOLLOW_ROLE: "true"
+    FINALITY_POSTPONE_FOLD_SWITCH: ${FINALITY_POSTPONE_FOLD_SWITCH:-false}
   volumes:
     - &settings ${COMPOSE_SETTINGS:-./deploy/compose/finality.toml}:/etc/finality/finality.toml:ro
   depends_on: {setup: {condition: service_completed_successfully}}

@@ -43,6 +43,8 @@ config: |
 existingSecret: ""
 # If false, a changed configuration does not restart the Pods, and they reload it instead.
 restartOnChange: true
+# If true, an upgraded site keeps its fold version, so that you can roll back. See docs/operate/UPGRADE.md.
+postponeFoldSwitch: false
 # If true, the Pods set no user ID, group ID or fsGroup, so that the platform can assign them. OpenShift needs this.
 runAsPlatformUser: false
 

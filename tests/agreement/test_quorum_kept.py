@@ -14,6 +14,7 @@ from statistics import quantiles
 import pytest
 
 from finality.core.log.commands import CommandRecord
+from finality.core.log.genesis import FOLD_VERSION
 from finality.core.records import BLOCK, KIND
 from finality.kafka.send_command import append_command
 from support.cases.fault_case import Case
@@ -83,7 +84,7 @@ def test_site_survives_minority_loss_and_stalls_without_a_quorum(case: Callable[
 
 
 def test_voters_and_fold_version_change_under_load(case: Callable[..., Case]) -> None:
-    """r1 leaves, r4 comes, fold version 3 rules from the middle on; r2 is two processes, one for each partition."""
+    """r1 leaves, r4 comes, the fold version changes midway; r2 is two processes, one for each partition."""
     names = ("r1", "r2", "r3")
     work = Workload(borg_rows(500))
     here = case(voters=names, partitions=2, fold_version=1)
@@ -99,10 +100,12 @@ def test_voters_and_fold_version_change_under_load(case: Callable[..., Case]) ->
         voters.running["r1"].stop()
         voters.await_blocks(3, load, "of the new voters")
         append_command(
-            here.kafka, here.site.names, lambda epoch, number: CommandRecord(epoch, number, op="fold", fold=3)
+            here.kafka,
+            here.site.names,
+            lambda epoch, number: CommandRecord(epoch, number, "fold", fold=FOLD_VERSION),
         )
         until(
-            lambda: {view.tip.fold for view in here.watch.views.values()} == {3},
+            lambda: {view.tip.fold for view in here.watch.views.values()} == {FOLD_VERSION},
             "the new version to rule",
             lambda: (drip(), here.watch.read()),
             180,
@@ -112,7 +115,7 @@ def test_voters_and_fold_version_change_under_load(case: Callable[..., Case]) ->
         document = json.loads(_told(here, config, 0, "site", "status", "--json"))
         assert faults_of("site-status", document) == []
         site = document["sites"][0]
-        assert site["fold"] == 3
+        assert site["fold"] == FOLD_VERSION
         assert site["quorum"] == 2
         assert site["unreachable"] == []
         assert [row["voter"] for row in site["voters"]] == ["r2", "r3", "r4"]

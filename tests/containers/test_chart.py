@@ -155,6 +155,14 @@ def test_a_release_with_a_second_site_has_the_services_of_both_roles(values, dep
         assert ({"name": "FINALITY_FOLLOW_ROLE", "value": "true"} in variables) == (deployments >= FOR_FAILOVER)
 
 
+@pytest.mark.parametrize("is_postponed", [False, True])
+def test_the_switch_of_the_fold_version_is_postponed_in_every_service(is_postponed) -> None:
+    rows = documents(own=ADDRESSES | {"postponeFoldSwitch": is_postponed})["own"]
+    for spec in (of_kind(rows, "Deployment") | of_kind(rows, "StatefulSet")).values():
+        variables = spec["template"]["spec"]["containers"][0].get("env", ())
+        assert ({"name": "FINALITY_POSTPONE_FOLD_SWITCH", "value": "true"} in variables) == is_postponed
+
+
 def test_a_site_that_took_over_reads_the_old_sources_too() -> None:
     rows = documents(own={"site": "dr", "ingest": {"alsoFrom": "primary"}})["own"]
     services = of_kind(rows, "Deployment")

@@ -46,7 +46,7 @@ def test_an_upgrade_and_a_rollback_keep_the_index_and_the_open_alerts(serve, sta
         with closing(sqlite3.connect(index)) as tables, tables:  # A rebuild would drop this row.
             tables.execute("insert into facts values ('test', 'kept')")
 
-        team.served = serve(config)
+        team.served = serve(config, "--postpone-fold-switch")
         second_job, second = fail_a_run(team, hook, "upgraded")
         excuse(team, hook, first_job, first)
         stop(team)

@@ -1,32 +1,25 @@
-"""Another fold version may rule only when the voters of every site can compute it."""
+"""The newest fold version may rule only when the voters of every site can compute it."""
 
-from __future__ import annotations
-
-from collections.abc import Callable
-
-from support.cases.site_case import SiteCase
 from support.cases.workload import Workload, borg_rows
 from support.waiting import until
 
 
-def test_stopped_standby_blocks_a_fold_version_change(sites: Callable[..., SiteCase]) -> None:
+def test_stopped_standby_blocks_the_switch_of_the_fold_version(sites):
     here = sites(partitions=1, fold_version=2)
-
-    def told(code: int, words: str) -> Callable[[], bool]:
-        """Asked again, since a busy machine may take a voter for dead."""
-
-        def ended() -> bool:
-            command = here.finality("site", "fold", "3")
-            until(lambda: command.code is not None, lambda: f"the end of {command}")
-            return command.code == code and words in command.output
-
-        return ended
-
     work = Workload(borg_rows(20))
-    here.launch("reconciler").wait_for_line("ready")
+    here.finality("run", "reconciler")
     here.copier()
     here.await_outcomes(work, here.feed_load(work))
-    until(told(1, "at site dr are not running a release that supports version 3: r1"), "the standby to be missed")
-    here.launch("reconciler", "--site", "dr").wait_for_line("ready")
-    until(told(0, "processed by 1 of 1 partition"), "the version to be taken")
+
+    refused = here.finality("site", "fold")
+    refused.assert_exits(1)
+    assert "the voter r1 at site dr is not running" in refused.output
+
+    def has_switched():
+        command = here.finality("site", "fold")
+        until(lambda: command.code is not None, lambda: f"the end of {command}")
+        return command.code == 0 and "processed by 1 of 1 partition" in command.output
+
+    here.finality("run", "standby", "--site", "dr")
+    until(has_switched, "the switch")
     here.judge(work)

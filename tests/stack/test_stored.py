@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import sqlite3
-import sys
 import tarfile
 import time
 from collections.abc import Iterator
@@ -17,13 +16,16 @@ from urllib.parse import quote
 
 import pytest
 
+from finality.core.log.genesis import FOLD_VERSION
 from finality.core.notes import FORGOTTEN_NS
 from finality.kafka.client.connection import KafkaSettings
 from finality.settings import load_context
 from serve.local_site import local_site, sign_in
 from serve.served import OPTIONS, Served, request
+from support import short_fold_wait
 from support.cases.running import Running
 from support.command import TIMEOUT_S, CommandResult, finality
+from support.forking.product import COMMAND
 from support.released_source import LAST_RELEASE
 from support.servers.kafka_case import KafkaCase
 from support.servers.stack_case import Folder
@@ -220,7 +222,7 @@ def ask(folder: Path, *words: str) -> CommandResult:
 def later(folder: Path, *words: str) -> Iterator[Running]:
     """A service, stopped in the end."""
     clean = {name: value for name, value in os.environ.items() if not name.startswith("FINALITY_")}
-    command = [sys.executable, "-m", "finality", "run", *words]
+    command = [*(short_fold_wait.COMMAND if words[0] == "reconciler" else COMMAND), "run", *words]
     running = Running(words[0], command, folder / f"{'-'.join(words[:2])}.log", folder, clean)
     try:
         yield running
@@ -245,6 +247,12 @@ def copied(folder: Path) -> bool:
     found = ask(folder, "verify", "--against", "dr", "--json").document
     assert found["ok"], found
     return not any(row["behind"] for row in found["partitions"])
+
+
+def has_switched(folder: Path) -> bool:
+    """Whether every site is healthy and has the newest fold version."""
+    status = finality("site", "status", "--json", folder=folder)
+    return status.code == 0 and {site["fold"] for site in status.document["sites"]} == {FOLD_VERSION}
 
 
 def seconds_until(moment: str) -> float:
@@ -441,25 +449,11 @@ def test_released_store_opens_intact_and_its_services_resume(version: str, outsi
                 config.write(SETTINGS)
 
         (tmp_path / "new.ndjson").write_text("".join(json.dumps(event) + "\n" for event in sample.events))
+        ask(tmp_path, "setup", "apply")
         with services(tmp_path) as running:
-            # Once a sample is 31 days old, the site holds log time and raises a CLOCK alert for five minutes.
-            status = until(
-                lambda: (said := finality("site", "status", folder=tmp_path)).code == 0 and said,
-                "a voter",
-                timeout_s=TIMEOUT_S,
-            )
-            assert f"fold version {sample.fold_version}" in status.out
-            if sample.fold_version < 3:
-                early = finality("jobs", "close", "--older-than", "1d", folder=tmp_path)
-                assert early.code == 2
-                assert "finality site fold 3" in early.err
-                ask(tmp_path, "site", "fold", "3")
-            back = until(
-                lambda: (said := finality("site", "fold", "1", folder=tmp_path)).code != 3 and said, "a refusal"
-            )
-            assert back.code == 2
-            assert "cannot be downgraded" in back.err
             ask(tmp_path, "replay", "new.ndjson", "--source", "canonical")
+            # Once a sample is 31 days old, the site holds log time and raises a CLOCK alert for five minutes.
+            until(lambda: has_switched(tmp_path), lambda: f"the switch by {running[1]}", timeout_s=TIMEOUT_S)
 
             def told() -> bool:
                 assert [service.code for service in running] == [None] * len(running), [str(one) for one in running]
@@ -478,6 +472,8 @@ def test_released_store_opens_intact_and_its_services_resume(version: str, outsi
                 (tmp_path / "last.ndjson").write_text(json.dumps({**sample.events[1], "job": LAST}) + "\n")
                 ask(tmp_path, "replay", "last.ndjson", "--source", "canonical", "--site", "primary")
                 until(lambda: LAST in ask(tmp_path, "jobs", "list", "--limit", "0").out, "the outcome at the new site")
+            if sample.managed:
+                assert ask(tmp_path, "verify", "--report", str(stored / "report.json"), "--json").document["ok"]
         assert ask(tmp_path, "verify", "--json").document["ok"]
     finally:
         stack.run("down", "--delete")
@@ -513,6 +509,7 @@ def test_a_released_backup_is_restored_and_its_site_continues(version: str, outs
 
         assert lacking(old, until(lambda: len(jobs := listed()) == len(old) and jobs, "the restored jobs")) == []
         assert "export" in ask(folder, "contracts", "list").out
+        until(lambda: has_switched(folder), lambda: f"the switch by {site.process}")
         site.send(NEW, "SUCCEEDED")
         site.shows(NEW, "SATISFIED")
         assert ask(folder, "verify", "--json").document["ok"]

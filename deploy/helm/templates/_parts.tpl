@@ -133,6 +133,9 @@ spec:
       {{- if or (hasPrefix "voter" .name) (eq .name "serve") }}
       {{- $env = append $env (dict "name" "FINALITY_STATE_DIR" "value" "/var/tmp/state") }}
       {{- end }}
+      {{- if and $values.postponeFoldSwitch (has (first .args) (list "run" "serve")) }}
+      {{- $env = append $env (dict "name" "FINALITY_POSTPONE_FOLD_SWITCH" "value" "true") }}
+      {{- end }}
       {{- if and $values.failover.enabled (eq (first .args) "run") }}
       {{- $env = append $env (dict "name" "FINALITY_FOLLOW_ROLE" "value" "true") }}
       {{- end }}

@@ -51,6 +51,14 @@ StartLocked = Annotated[
         help="Listen on an external address before the first API token exists, and reject all callers until then.",
     ),
 ]
+PostponeFoldSwitch = Annotated[
+    bool,
+    typer.Option(
+        "--postpone-fold-switch",
+        envvar="FINALITY_POSTPONE_FOLD_SWITCH",
+        help="Keep an upgraded site on its fold version while this process runs, so that you can roll back.",
+    ),
+]
 Slot = Annotated[str, typer.Option(help="Partitions to handle: k/n selects those whose number mod n is k.")]
 
 
@@ -103,6 +111,7 @@ def run(
             help="Start, pause and restart the service as the role of its site changes, as 'finality serve' does.",
         ),
     ] = False,
+    postpone_fold_switch: PostponeFoldSwitch = False,
 ) -> None:
     """Run one service in the foreground. SIGTERM stops it gracefully, and SIGHUP reloads its settings.
 
@@ -124,7 +133,7 @@ def run(
     traces = open_traces(bound, SERVICE_LOG)
     launch = Launch(
         shared, replica, slot, origin, topic or (), listen or row.address, tls_cert, tls_key, drills, traces
-    )._replace(start_locked=start_locked, state_dir=state_dir)
+    )._replace(start_locked=start_locked, state_dir=state_dir, postpones_fold_switch=postpone_fold_switch)
 
     def build() -> Loop:
         if not main.is_built:  # Later builds use settings that a reload has checked.

@@ -19,14 +19,15 @@ from finality.cli.site_takeover import failover, switchover, takeover
 from finality.cli.site_watch import watch
 from finality.core.errors import DependencyError, Failed, UsageError
 from finality.core.log.commands import CommandRecord
-from finality.core.log.genesis import FOLD_VERSIONS, Voters
+from finality.core.log.genesis import FOLD_VERSION, Voters
 from finality.core.plurals import counted
 from finality.runtime.stderr_messages import note
 from finality.site.active_site import give_command, leading_site
 from finality.site.await_command import await_command
+from finality.site.changes.fold_readiness import readiness_of
 from finality.site.open_site import OpenSite, open_site
 from finality.site.replication_lag import lag_of
-from finality.site.status import known_fold, rows_of, tips_of
+from finality.site.status import rows_of, tips_of
 
 __all__ = ["app", "lag", "lag_of"]
 
@@ -124,36 +125,29 @@ def voters(
 @app.command()
 def fold(
     ctx: typer.Context,
-    version: Annotated[int, typer.Argument(help="The new fold version.")],
+    version: Annotated[int, typer.Argument(help="The new fold version, which must be the newest.")] = FOLD_VERSION,
     site: Name = "",
     wait: Wait = 30,
     blind: Blind = False,
 ) -> None:
-    """Change the fold version. Every voter at every site must run a release that supports it.
+    """Switch to the newest fold version now, instead of waiting for the automatic switch. You cannot switch back.
 
-    You cannot switch back. 'finality site status' lists what each newer version corrects.
+    Every voter at every site must be running, and every process must have a release that supports the version. Use
+    --blind if a voter is lost.
 
-    Example: finality site fold 6
+    Example: finality site fold --blind
     """
-    if version not in FOLD_VERSIONS:
-        raise UsageError(f"this release supports fold version {', '.join(map(str, FOLD_VERSIONS))}, not {version}")
     handle = chosen_site(ctx, site)
     tip = tips_of(handle)[0]
-    if 3 <= version < tip.fold:  # Setup scripts ask for the version that was the newest when they were written.
-        typer.echo(f"nothing was changed, because the later fold version {tip.fold} is already in effect")
+    if version <= tip.fold:  # Setup scripts ask for the version that was the newest when they were written.
+        typer.echo(f"nothing was changed, because fold version {tip.fold} is already in effect")
         return
-    if version < tip.fold:
-        raise UsageError(f"fold version {tip.fold} is in effect and cannot be downgraded; see docs/operate/UPGRADE.md")
-    for rule in () if blind else tip.sites:  # Standby sites process the same log.
-        ready = _living(open_site(handle.context, rule.site), rule.voters)
-        late = [name for name in rule.voters if min(map(known_fold, ready.get(name, [""]))) < version]
-        if late:
-            raise Failed(
-                f"these voters at site {rule.site} are not running a release that supports version {version}: "
-                f"{', '.join(late)}; start or upgrade them, or use --blind"
-            )
+    if version != FOLD_VERSION:
+        raise UsageError(f"this release switches only to fold version {FOLD_VERSION}, not {version}; omit the version")
+    if not blind and (obstacles := readiness_of(handle, tip.sites, time.time_ns() // 10**6).obstacles):
+        reasons = "; ".join(row.text for row in obstacles)
+        raise Failed(f"{reasons}; start or upgrade each process, or use --blind if a voter is lost")
     _command(handle, CommandRecord(epoch=0, number=0, op="fold", fold=version), wait)
-    time.sleep(min(wait, 1))  # Ingest notices the switch at its next poll, and until then removes the new fields.
 
 
 def _keys_of(handle: OpenSite, rule: Voters | None, names: list[str]) -> tuple[str, ...]:
@@ -170,13 +164,13 @@ def _keys_of(handle: OpenSite, rule: Voters | None, names: list[str]) -> tuple[s
     return tuple([known[name] for name in names])
 
 
-def _living(site: OpenSite, names: tuple[str, ...]) -> dict[str, list[str]]:
-    """Return each live voter's boot IDs, one per partition. Raises `DependencyError` if Redis is unreachable."""
+def _living(site: OpenSite, names: tuple[str, ...]) -> set[str]:
+    """Return the voters that are running. Raises `DependencyError` if Redis is unreachable."""
     troubles: list[str] = []
     views, lives = rows_of(site, names, troubles)
     if not views:
         raise DependencyError(f"{troubles[0]}; use --blind to skip this check")
-    return {name: [view.rows[name].boot for view in views.values() if name in view.rows] for name in lives}
+    return lives
 
 
 def _command(site: OpenSite, command: CommandRecord, wait: float) -> None:

@@ -21,6 +21,7 @@ class Launch(NamedTuple):
     - `announce`: receives the URL of the dashboard.
     - `start_locked`: serve an external address before the first token exists, and reject every caller until then.
     - `state_dir`: the folder for a reconciler's state files, or None to keep the state in memory.
+    - `postpones_fold_switch`: no site switches its fold version automatically while this process runs.
     """
 
     shared: Shared
@@ -37,6 +38,7 @@ class Launch(NamedTuple):
     announce: Callable[[str], None] = lambda url: None
     start_locked: bool = False
     state_dir: Path | None = None
+    postpones_fold_switch: bool = False
 
     @property
     def turn(self) -> int:

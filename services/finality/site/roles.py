@@ -14,11 +14,13 @@ from typing import Any, NamedTuple
 from finality.core.errors import FinalityError, UsageError
 from finality.core.interfaces import ActiveSite
 from finality.core.log.control_topic import ControlLog
+from finality.core.log.genesis import FOLD_VERSION
 from finality.kafka.client.concurrent_calls import map_concurrently
 from finality.kafka.retention.reader_warnings import Cluster, copy_warnings, reader_warnings
 from finality.kafka.send_command import read_control
 from finality.settings import Context
 from finality.settings.flattened import has_actions
+from finality.site.changes.fold_readiness import is_postponed
 from finality.site.changes.process_reports import (
     ProcessReport,
     failure_alerts,
@@ -42,6 +44,10 @@ from finality.site.takeover.failback import left_by
 Takeovers = Callable[[], Sequence[Mapping[str, Any]]]
 _STARTING_MS = 120_000
 _RECENT_S = 86_400  # The summary mentions a failover for this long.
+_POSTPONED = (
+    f"the switch to fold version {FOLD_VERSION} is postponed, so the site keeps its older rules; once you no longer "
+    "need a rollback, run 'finality site fold' and remove FINALITY_POSTPONE_FOLD_SWITCH"
+)
 
 
 class Said(NamedTuple):
@@ -83,6 +89,9 @@ def statuses_of(context: Context, names: Sequence[str], takeovers: Takeovers | N
     judged = map_concurrently(lambda reading: _judged(reading, said, opened, active), readings.values())
     documents = {document["site"]: document for document, _ in judged}
     verdicts = {document["site"]: verdict for document, verdict in judged}
+    reports = [report for reading in readings.values() for report in reading.reports]
+    if active in documents and is_postponed(documents[active]["fold"] or 0, reports):
+        documents[active]["warnings"] = [*documents[active].get("warnings", ()), _POSTPONED]
     problems = _count_problems(documents[active], verdicts[active]) if active in documents else 0
     failover = _recent_failover(context, newest, opened, takeovers or partial(takeovers_of, context, 1))
     summary = summary_of(active, verdicts, problems, failover)

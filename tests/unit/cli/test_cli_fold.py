@@ -1,6 +1,4 @@
-"""`finality site status` says what a newer fold version corrects, and `finality site fold` switches to it."""
-
-from __future__ import annotations
+"""`finality site fold` switches only to the newest fold version, and only if nothing prevents that."""
 
 from types import SimpleNamespace
 from unittest.mock import Mock
@@ -8,34 +6,39 @@ from unittest.mock import Mock
 import pytest
 
 from finality.cli import site
-from finality.cli.site_status import _show_corrections
-from finality.core.errors import Failed
-from finality.core.log.genesis import FOLD_VERSION, Voters
+from finality.core.errors import Failed, UsageError
+from finality.core.log.genesis import FOLD_VERSION
+from finality.site.changes.fold_readiness import Obstacle, Readiness
 
 
-@pytest.mark.parametrize(
-    ("fold", "versions"), [(1, [4, 5, 6]), (3, [4, 5, 6]), (4, [5, 6]), (5, [6]), (FOLD_VERSION, [])]
-)
-def test_status_lists_the_corrections_of_each_later_fold_version(capsys, fold, versions):
-    _show_corrections(fold)
-    text = capsys.readouterr().out
-    assert [version for version in (4, 5, 6) if f"Fold version {version} corrects" in text] == versions
-    assert text.count("finality site fold") == text.count(f"'finality site fold {FOLD_VERSION}'") == bool(versions)
-
-
-@pytest.mark.parametrize("version", [5, 6])
-def test_a_switch_needs_upgraded_voters(monkeypatch, version):
-    tip = SimpleNamespace(fold=version - 1, sites=[Voters(1, "primary", ("r1",))])
-    boots = {"r1": [f"ab.f{version - 1}"]}
+@pytest.fixture
+def send(monkeypatch):
+    """Receives the command at a site with version 5, whose voter r2 is lost."""
     send = Mock()
     monkeypatch.setattr(site, "chosen_site", Mock())
-    monkeypatch.setattr(site, "open_site", Mock())
-    monkeypatch.setattr(site, "tips_of", lambda _: [tip])
-    monkeypatch.setattr(site, "_living", lambda *_: boots)
+    monkeypatch.setattr(site, "tips_of", lambda _: [SimpleNamespace(fold=5, sites=())])
+    monkeypatch.setattr(site, "readiness_of", lambda *_: Readiness([], [Obstacle("dr", "r2", "r2 is not running")]))
     monkeypatch.setattr(site, "_command", send)
-    with pytest.raises(Failed, match=f"supports version {version}: r1"):
-        site.fold(Mock(), version, wait=0)
+    return send
+
+
+def test_only_a_blind_switch_ignores_a_lost_voter(send):
+    with pytest.raises(Failed, match="r2 is not running"):
+        site.fold(Mock())
     send.assert_not_called()
-    boots["r1"] = [f"cd.f{version}"]
-    site.fold(Mock(), version, wait=0)
-    assert send.call_args.args[1].fold == version
+    site.fold(Mock(), blind=True)
+    assert send.call_args.args[1].fold == FOLD_VERSION
+
+
+@pytest.mark.parametrize("version", [6, FOLD_VERSION + 1])
+def test_no_other_version_is_accepted(send, version):
+    with pytest.raises(UsageError, match=f"only to fold version {FOLD_VERSION}"):
+        site.fold(Mock(), version, blind=True)
+    send.assert_not_called()
+
+
+@pytest.mark.parametrize("version", [3, 5])
+def test_a_version_that_the_site_has_reached_changes_nothing(send, version, capsys):
+    site.fold(Mock(), version)
+    assert "nothing was changed" in capsys.readouterr().out
+    send.assert_not_called()

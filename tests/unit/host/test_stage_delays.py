@@ -7,6 +7,7 @@ from unittest.mock import Mock
 import msgspec
 import pytest
 
+from finality.components.launch import Launch
 from finality.components.reloading import process_status_reports
 from finality.core.alerts import COMPONENT_STALLED, Failure
 from finality.core.errors import UsageError
@@ -34,7 +35,7 @@ class Process:
         good = SimpleNamespace(context=Context({}), flat=flatten(Context({})), selected=(), since=0.0)
         reloader = SimpleNamespace(good=good, restart_needed=(), error="", action_names=tuple)
         shared = SimpleNamespace(site="primary", index_path="")
-        self.reports = process_status_reports.Reports(reloader, shared, "serve/r1")
+        self.reports = process_status_reports.Reports(reloader, Launch(shared), "serve/r1")
 
     def run(self, seconds, work=None):
         for _ in range(seconds // 2):

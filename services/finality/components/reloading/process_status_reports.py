@@ -11,13 +11,14 @@ from contextlib import suppress
 
 import msgspec
 
+from finality.components.launch import Launch
 from finality.components.reloading.reloader import Reloader, Revision, needed_plugins
 from finality.core.alerts import Failure
 from finality.core.errors import FinalityError
+from finality.core.log.genesis import FOLD_VERSION
 from finality.core.metrics import MetricSample
 from finality.core.names import Names
 from finality.core.progress import Delay
-from finality.host.shared_resources import Shared
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.connection import KafkaSettings
 from finality.runtime.failure_alerts import FAILURES
@@ -43,10 +44,10 @@ class Reports:
     `role` is the service, with its replica if it has one.
     """
 
-    def __init__(self, reloader: Reloader, shared: Shared, role: str) -> None:
+    def __init__(self, reloader: Reloader, launch: Launch, role: str) -> None:
         self._reloader = reloader
-        self._shared = shared
-        self._site = shared.site
+        self._launch = launch
+        self._site = launch.shared.site
         self._name = f"{role}@{socket.gethostname()}:{os.getpid()}"
         self._lock = threading.Lock()
         self._appender: KafkaAppender | None = None
@@ -111,8 +112,11 @@ class Reports:
             failures=tuple(map(self._without_secrets, FAILURES.current())),
             receivers=tuple(good.context.alerts.receivers) if "validator" in good.selected else (),
             actions=reloader.action_names(),
-            index=self._shared.index_path.encode(errors="replace").decode(),
+            index=self._launch.shared.index_path.encode(errors="replace").decode(),
             delays=self._delays(),
+            fold=FOLD_VERSION,
+            postpones_fold_switch=self._launch.postpones_fold_switch,
+            slot=self._launch.slot,
         )
 
     def metrics(self) -> list[MetricSample]:

@@ -6,11 +6,13 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
+from finality.clock import SystemClock
 from finality.components.launch import Launch
 from finality.components.reloading.audit_trail import Trail
 from finality.components.reloading.process_status_reports import Reports
 from finality.components.reloading.reloader import Hooks, Reloader
 from finality.components.reloading.validate import clusters_of
+from finality.components.serve.components_by_role import VOTER, select
 from finality.components.table import COMPONENTS
 from finality.core.errors import FinalityError
 from finality.core.names import Names
@@ -21,6 +23,7 @@ from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.connection_check import log_in
 from finality.kafka.setup.permissions import rights_of
 from finality.plugins.registry import PLUGINS
+from finality.runtime.automatic_fold_switch import AutomaticFoldSwitch
 from finality.runtime.log_lines import open_lines
 from finality.runtime.login_watch import LOGIN_WATCH
 from finality.runtime.service_log import SERVICE_LOG
@@ -29,9 +32,11 @@ from finality.runtime.telemetry.health import made_progress
 from finality.settings import Context
 from finality.settings.process_checks import seconds
 from finality.settings.scrubbing import configure_scrubber, secrets_of
+from finality.site.open_site import open_site
 
 _LOGINS_S = 1.0
 _STALLS_S = 1.0
+_FOLD_SWITCH_S = 0.5
 
 
 class Logging:
@@ -87,7 +92,7 @@ def run_process(
         origin.load, origin.select, logging.open, trail.record, flush, launch.cert, launch.key, origin.publish_error
     )
     reloader = Reloader(host, shared, hooks)
-    reports = Reports(reloader, shared, role)
+    reports = Reports(reloader, launch, role)
     trail.started(reloader.good.flat)
     host.timeout_s = lambda: seconds(shared.context.watchdog.timeout) if shared.context.watchdog.enabled else 0
     stalls = StallWatch(host.timeout_s, lambda other: _probe(shared.context, (shared.site, other)))
@@ -102,14 +107,28 @@ def run_process(
     threading.Thread(target=report, name="reports", daemon=True).start()
     watching = repeat(lambda: LOGIN_WATCH.step(clusters_of(shared.context), shared.site), _LOGINS_S, "logins")
     watching_stalls = repeat(stalls.step, _STALLS_S, "stalls")
+    watching_fold = _watch_fold_version(launch, selected, main)
     try:
         host.run(main, http)
     finally:
         watching.set()
         watching_stalls.set()
+        watching_fold.set()
         reports.close()
         PLUGINS.close()
         shared.release()
+
+
+def _watch_fold_version(launch: Launch, selected: Sequence[str], main: Runner) -> threading.Event:
+    """In a voter's process, start the automatic switch of the fold version. The returned event ends it."""
+    shared = launch.shared
+    if set(selected).isdisjoint(VOTER):
+        return threading.Event()
+    is_whole_site = set(selected).issuperset(select(shared.context, ()))
+    switch = AutomaticFoldSwitch(
+        lambda: open_site(shared.context, shared.site), launch.replica, is_whole_site, SystemClock()
+    )
+    return repeat(lambda: switch.step() if main.is_built else None, _FOLD_SWITCH_S, "fold switch")
 
 
 def _probe(context: Context, sites: Sequence[str]) -> str:

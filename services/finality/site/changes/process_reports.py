@@ -48,6 +48,20 @@ class ProcessReport(msgspec.Struct, frozen=True):
     actions: tuple[str, ...] = ()  # of its executor, as TENANT/NAME
     index: str = ""  # the absolute path of its job index
     delays: tuple[Delay, ...] = ()
+    fold: int = 0  # the newest fold version that it knows; releases before 2.0 do not report it
+    postpones_fold_switch: bool = False
+    slot: str = "0/1"  # the partitions that it handles
+
+    @property
+    def role(self) -> str:
+        """The process's name without its host and process ID, as SERVICE or SERVICE/REPLICA."""
+        return self.process.rpartition("@")[0]
+
+    @property
+    def voter(self) -> str:
+        """The voter that the process runs, or ""."""
+        service, _, replica = self.role.partition("/")
+        return "" if service == "learner" else replica
 
 
 def processes_of(site: OpenSite, now_ms: int) -> list[ProcessReport]:
@@ -69,9 +83,8 @@ def reports_once_started(site: OpenSite) -> list[ProcessReport]:
 
 
 def running_voters(reports: Iterable[ProcessReport], now_ms: int) -> set[str]:
-    """The voters that have a running process, whether or not they vote. Its name is SERVICE/VOTER@HOST:PID."""
-    roles = [row.process.rpartition("@")[0].partition("/") for row in reports if now_ms - row.at < _RUNNING_MS]
-    return {voter for service, _, voter in roles if voter and service != "learner"}
+    """The voters that have a running process, whether or not they vote."""
+    return {row.voter for row in reports if row.voter and now_ms - row.at < _RUNNING_MS}
 
 
 def stage_problems(reports: Iterable[ProcessReport]) -> list[str]:
