@@ -4,13 +4,11 @@ import sys
 
 COMMAND = [sys.executable, "-P", __file__]
 READY_S = 5.0
-ALERT_AFTER_S = 10.0
 
 if __name__ == "__main__":
     from finality.cli.main import run
     from finality.runtime import automatic_fold_switch
 
     automatic_fold_switch.READY_S = READY_S
-    automatic_fold_switch.ALERT_AFTER_S = ALERT_AFTER_S
     automatic_fold_switch.EVERY_S = 2.0
     run()

@@ -46,8 +46,8 @@ def fold_version(project: Project, site: str) -> int:
 
 
 def test_an_upgrade_one_service_after_the_other_and_back(old: Project, engine: Engine, tmp_path: Path) -> None:
-    """These services keep no job index and no notes. `tests/serve/test_rollback.py` covers those."""
-    new = Project(engine, OLD_CONFIG)
+    """These services keep no job index and no notes. `tests/serve` covers those, and the automatic switch."""
+    new = Project(engine, OLD_CONFIG, FINALITY_POSTPONE_FOLD_SWITCH="true")
     with running(old):
         load = Load(new, tmp_path, 3 * len(SERVICES) + 2)
         installed = fold_version(new, "primary")
@@ -59,8 +59,7 @@ def test_an_upgrade_one_service_after_the_other_and_back(old: Project, engine: E
                 load.judge()  # The rollback must work by itself, before the next upgrade could repair anything.
         assert fold_version(new, "primary") == installed
         with load.replaying_next_batch():
-            if installed < FOLD_VERSION:  # The last release may already have the newest version.
-                new.do("site", "fold", FOLD_VERSION, "--wait", "150")
+            new.do("site", "fold", "--wait", "150")
         with load.replaying_next_batch():
             new.compose("restart r1")  # This voter must restore its state across the switch.
         load.judge()
