@@ -132,7 +132,7 @@ def reports_of(reporter, runs):
 
 
 def _sources():
-    return {name: with_rules(source_by_name(name), RuleSettings(), 4) for name in ("canonical", "openlineage")}
+    return {name: with_rules(source_by_name(name), RuleSettings()) for name in ("canonical", "openlineage")}
 
 
 def _events(reports):
@@ -175,9 +175,7 @@ class Site:
         self._places = {name: SourcePartition(name, name[0].upper() * 22, 0) for name in sources}
         self._sessions = {place: Session(0) for place in self._places.values()}
         self._offsets = Counter()
-        self._mapper = BatchMapper(
-            1, lambda topic, *_: sources[topic], {}, 10**6, self.counts, has_version_4=lambda: True
-        )
+        self._mapper = BatchMapper(1, lambda topic, *_: sources[topic], {}, 10**6, self.counts)
         for number, document in enumerate(documents, 1):
             self._step(COMMAND, encode({"document": document, "epoch": 1, "number": number, "op": "contract"}))
         self.tick(now)
@@ -195,7 +193,7 @@ class Site:
             record = Record(0, self._offsets[report.source], None, report.value, headers, now * 1_000)
             self._offsets[report.source] += 1
             batch.append(RawRecord(self._places[report.source], record))
-        for out in self._mapper.map(batch, self._sessions, True):
+        for out in self._mapper.map(batch, self._sessions):
             self._step(dict(out.headers)[KIND], out.value, out.headers)
 
     def follow(self, reports):

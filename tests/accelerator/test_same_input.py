@@ -51,7 +51,7 @@ def written(name, values, rng, redact=None, damage=0.1):
     def mapped():
         counts = Counter()
         sessions = {PLACE: Session(0)}
-        delays = Delays(lambda: NOW, lambda: True)
+        delays = Delays(lambda: NOW)
         mapper = BatchMapper(
             2,
             lambda *_: source,
@@ -59,12 +59,9 @@ def written(name, values, rng, redact=None, damage=0.1):
             10**6,
             counts,
             delays=delays,
-            has_version_4=lambda: redact is None,
             senders=senders,
         )
-        outs = [
-            out for at in range(0, len(records), 2_500) for out in mapper.map(records[at : at + 2_500], sessions, True)
-        ]
+        outs = [out for at in range(0, len(records), 2_500) for out in mapper.map(records[at : at + 2_500], sessions)]
         return counts.pop("accelerated", 0), (sorted(outs, key=lambda out: out.partition), +counts)
 
     accelerated, fast = mapped()

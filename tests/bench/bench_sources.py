@@ -17,7 +17,6 @@ from bench.bench_parts import bare_cost
 from bench.bench_rows import Row, Table, cpu_us
 from finality.core.errors import Rejected
 from finality.core.event import check_event, encode_event
-from finality.core.log.genesis import FOLD_VERSION
 from finality.sources.base import Headers, Reading, Source
 from finality.sources.declared.document import load_source_documents
 from finality.sources.declared.mapping import compile_source
@@ -96,7 +95,7 @@ def sources() -> list[Table]:
     bare = bare_cost(event_records(sample_events()[:40_000]))
     rows = []
     for name, readings in work.items():
-        source = with_rules(source_by_name(name), RuleSettings(), FOLD_VERSION)
+        source = with_rules(source_by_name(name), RuleSettings())
         events = _map(source, readings)
         assert events, f"{name} made nothing of its records"
         repeat = max(1, 2_000 // len(readings))  # small sets several times, so that the clock can tell

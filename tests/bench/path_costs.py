@@ -35,24 +35,25 @@ def ingest_cost(path: str) -> tuple[float, object]:
     records = [RawRecord(_PLACE, Record(0, at, None, value, (), stored)) for at, (value, stored) in enumerate(rows)]
     sources = build()
     options = IngestOptions()
-    ruled = {name: with_rules(source, RuleSettings(), FOLD_VERSION) for name, source in sources.items()}
+    is_1_3 = "has_version_4" in inspect.signature(BatchMapper).parameters  # It asks what the fold version allows.
+    version = (FOLD_VERSION,) if is_1_3 else ()
+    ruled = {name: with_rules(source, RuleSettings(), *version) for name, source in sources.items()}
     counts: Counter[str] = Counter()
-    newer = {"has_version_4": lambda: True} if "has_version_4" in inspect.signature(BatchMapper).parameters else {}
     mapper = BatchMapper(
         _PARTITIONS,
         lambda topic, value, headers: ruled[pick(sources, topic, value, headers).name],
         {},
         options.part,
         counts,
-        delays=Delays(lambda: 0, lambda: True),
-        **newer,
+        delays=Delays(lambda: 0, *[lambda: True] * is_1_3),
+        **({"has_version_4": lambda: True} if is_1_3 else {}),
     )
     sessions = {_PLACE: Session(0)}
     gc.collect()
     gc.freeze()
     begin = time.process_time()
     for at in range(0, len(records), options.batch):
-        assert list(mapper.map(records[at : at + options.batch], sessions, True))
+        assert list(mapper.map(records[at : at + options.batch], sessions, *[True] * is_1_3))
     cost = (time.process_time() - begin) * 1e6 / len(records)
     return cost, [counts[name] for name in ("records", "events", "rejected")]
 

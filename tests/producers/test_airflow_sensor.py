@@ -11,7 +11,6 @@ from pathlib import Path
 import pytest
 
 from finality.sources.base import SourceSettings
-from finality.sources.older_fold_versions import as_folded
 from finality.sources.openlineage import OpenLineage
 from support.api.served_api import TOKEN, ServedApi
 from support.histories.borg_history import EncodedEvent, encoded_event
@@ -80,7 +79,6 @@ class Airflow(AirflowHome):
     def _ended(self) -> list[EncodedEvent]:
         path = self.folder / "events.ndjson"
         source = OpenLineage(SourceSettings())
-        source = as_folded(source, 2)  # The log behind `ServedApi` has an earlier fold version.
         lines = path.read_bytes().splitlines() if path.exists() else []
         events = [event for line in lines for event in source.map(line, ()).events]
         tasks = [event for event in events if event.name.endswith((".load", ".broken"))]

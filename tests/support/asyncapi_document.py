@@ -85,7 +85,7 @@ _CLOUD = {
     "ce_specversion": {"const": "1.0"},
     "ce_id": {
         "type": "string",
-        "description": "The same at every site. From fold version 6 on, it never names two entries.",
+        "description": "The same at every site. It never names two entries.",
     },
     "ce_source": {"type": "string"},
     "ce_subject": {**_KEY, "description": "The job; also the record's key."},

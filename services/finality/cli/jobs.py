@@ -242,8 +242,6 @@ def _print_job(answer: Mapping[str, Any]) -> None:
     if advice := what_to_send(answer["outcome"], answer["delta"], answer["actual"]):
         typer.echo(plain(advice))
     attempts = answer.get("attempt_history", ())
-    if answer["outcome"] == "EXPIRED" and not answer["expected"].keys() & {"deadline", "finishBy"} and not attempts:
-        typer.echo("the deadline had passed; fold version 1 does not record by how much")
     show_attempts(attempts)
     show_amendments(answer["history"])
     for rerun_key in answer.get("reruns", ()):

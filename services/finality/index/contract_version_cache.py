@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from contextlib import suppress
 from hashlib import sha256
-from math import inf
 
 from finality.clock import SystemClock
 from finality.core.contracts.contract import Contract, ContractError, compile_contract
@@ -25,8 +24,6 @@ class SplitLabels:
         self._documents: dict[str, bytes] = {}
         self._contracts: dict[str, Contract] = {}
         self._retry_at: dict[str, int] = {}
-        self._switched_ms = inf
-        self._check_switch_at = 0
 
     def __call__(self, version: str) -> tuple[str, ...]:
         """Return the `splitBy` label names of a contract version.
@@ -43,24 +40,10 @@ class SplitLabels:
         self(version)
         return self._compiled(version)
 
-    def fold_5_since(self) -> float:
-        """Return when the site switched to fold version 5, in ms UTC, or infinity. A switch is noticed within a minute.
-
-        Raises `DependencyError` while Kafka is unreachable.
-        """
-        if self._site.genesis.fold_version >= 5:
-            return 0
-        if self._switched_ms == inf and self._clock.monotonic_ns() >= self._check_switch_at:
-            self._read_commands()
-            self._check_switch_at = self._clock.monotonic_ns() + _PAUSE_NS
-        return self._switched_ms
-
     def _read_commands(self) -> None:
         for given in self._tail.read(self._site):
             if given.command.op in ("contract", "rollout"):
                 self._take(bytes(given.command.document))
-            elif given.command.op == "fold" and given.command.fold >= 5:
-                self._switched_ms = min(self._switched_ms, given.at)
 
     def _take(self, document: bytes) -> None:
         version = sha256(document).hexdigest()[:12]

@@ -17,7 +17,9 @@ from finality.index.timeline.adapter.version_4.inherited_results import (
     apply_earlier_result,
     inherit_own_miss,
     inherit_result,
+    inherit_unlisted_result,
     is_reopened,
+    relies_on_history,
 )
 
 # An entry may omit these. Every entry states the current message, so a retry clears the error of the attempt before.
@@ -90,7 +92,7 @@ def inherit(run: StoredRun, earlier: StoredRun) -> bool:
         setattr(run, name, getattr(earlier, name))
     run.inherited += tuple(names)
     if run.attempt_history:
-        return bool(names)
+        return inherit_unlisted_result(run, earlier) or bool(names)
     has_own_miss = inherit_own_miss(run, earlier)
     return inherit_result(run, earlier) or has_own_miss or bool(names)
 
@@ -107,7 +109,7 @@ def encode_inherited(run: StoredRun) -> bytes | None:
 def _read_attempts(run: StoredRun) -> None:
     """Set the fields that describe a run's earlier and open attempts from its `attempt_history`."""
     deciding = run.deciding_attempt
-    if deciding is None:
+    if deciding is None or not relies_on_history(run):
         return
     last = run.attempt_history[-1]
     run.is_repeating = bool(run.outcome) and last.phase not in ENDED and (deciding is not last or bool(last.missed))

@@ -8,7 +8,7 @@ from finality.core.event import ENDED
 from finality.index.rows import Row
 from finality.index.runs import StoredRun
 from finality.index.series_members import is_placeholder_key
-from finality.index.timeline.adapter.version_4.inherited_results import is_reopened
+from finality.index.timeline.adapter.version_4.inherited_results import is_reopened, relies_on_history
 from finality.index.unproven_advice import what_to_send
 
 
@@ -45,7 +45,9 @@ def waits_for(run: StoredRun) -> str:
 def standing_miss(run: StoredRun) -> str:
     """A sentence about an earlier attempt's miss that the outcome of the latest attempt does not show, or ""."""
     failure = run.standing_failure
-    if failure is None or run.attempt_history or not run.outcome or (run.is_repeating and run.outcome != "CANCELLED"):
+    if failure is None or relies_on_history(run) or not run.outcome:
+        return ""
+    if run.is_repeating and run.outcome != "CANCELLED":
         return ""
     values = ", ".join(f"{item} was {failure.actual.get(item, 'unknown')}" for item in failure.delta)
     details = f" ({values})" if values else ""

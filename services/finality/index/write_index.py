@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from math import inf
 from typing import Protocol, runtime_checkable
 
 from finality.core.contracts.contract import Contract
@@ -77,9 +76,6 @@ class _ContractLookup(Protocol):
     def contract(self, version: str) -> Contract | None:
         """The contract with this version, if it is known."""
 
-    def fold_5_since(self) -> float:
-        """When the site switched to fold version 5, in ms UTC, or infinity."""
-
 
 def backfills_in(base: Database) -> dict[int, bytes]:
     """The positions of the unfinished backfills, by partition."""
@@ -106,9 +102,6 @@ class IndexWriter:
         self._split_of = split_of
         self._contract_of: ContractOf = (
             split_of.contract if isinstance(split_of, _ContractLookup) else lambda version: None
-        )
-        self._fold_5_since: Callable[[], float] = (
-            split_of.fold_5_since if isinstance(split_of, _ContractLookup) else lambda: inf
         )
         self._dictionary = SiteDictionary(connection)
         self._pruned = 0
@@ -182,9 +175,8 @@ class IndexWriter:
         runs = [change.run for change in changes]
         for version in {run.contract[1] for run in runs if _needs_contract(run)}:
             self._split_of(version)  # The first call can wait for Kafka, which must not block other writers.
-        fold_5_since = self._fold_5_since() if any(run.group for run in runs) else inf
         with base.writing():
-            jobs = _Classifier(base, self._contract_of, fold_5_since)
+            jobs = _Classifier(base, self._contract_of)
             jobs.batch.load(run.job for run in runs)
             for change, entry in entries:
                 if not change.request:
@@ -289,7 +281,7 @@ class IndexWriter:
         base = self._base
         unusual = " or ".join(f"instr(entry, '\"{word}\"')" for word in ("SKIPPED", "NEVER_BEGAN", "marks", "reruns"))
         with base.writing():
-            jobs = _Classifier(base, self._contract_of, inf)
+            jobs = _Classifier(base, self._contract_of)
             for (key,) in base.execute(f"select key from jobs join entries using (id) where {unusual}").fetchall():
                 jobs.classify_again(key)
             jobs.batch.judge_again([key for (key,) in base.execute("select key from jobs where missed is not null")])
@@ -339,10 +331,9 @@ class IndexWriter:
 class _Classifier:
     """Completes new entries from earlier ones, and decides which jobs count as reruns, within one transaction."""
 
-    def __init__(self, base: Database, contract_of: ContractOf, fold_5_since: float) -> None:
+    def __init__(self, base: Database, contract_of: ContractOf) -> None:
         self._base = base
         self._contract_of = contract_of
-        self._fold_5_since = fold_5_since
         self.batch = JobBatch(base, contract_of)
         self.links = SuccessorLinks(base, self.batch, contract_of)
         self._new_reruns: set[str] = set()
@@ -368,7 +359,7 @@ class _Classifier:
         elif run.earlier is not None:  # The batch had its earlier entries.
             self._follow_attempts(batch.put(run, 0, entry), run, change.changed * 10**6)
         run.uncounted, run.split = self._is_uncounted(run), split_of(run.contract[1]) if run.group else ()
-        if run.group and HOST in run.labels and change.changed >= self._fold_5_since:
+        if run.group and HOST in run.labels:
             run.compares_hosts = may_have_parallel_hosts(run, self._contract_of(run.contract[1]))
         job = self._store(run, place_of(change.changed, change.number), entry)
         if run.kind == "amendment":

@@ -64,7 +64,7 @@ def standby_verdict(
     if is_mirrored:
         text = f"the standby {name} cannot take over, because an external mirror feeds it"
     elif document["fold"] < FIRST_FOLD:
-        text = f"the standby {name} cannot take over before fold version {FIRST_FOLD}"
+        text = f"the standby {name} cannot take over until the upgrade is complete"
     else:
         text = f"the standby {name} could take over now"
     if lags is None:

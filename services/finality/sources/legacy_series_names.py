@@ -1,7 +1,7 @@
 """Keeps a job's former series and labels while a contract depends on them.
 
 A source whose series or labels were corrected has a method `former`, which returns the source as it was. Both map a
-record to the same jobs in the same order. The choice is made before the input log, so it holds on every fold version.
+record to the same jobs in the same order.
 If the source has the pattern `former_marker`, only the records that match it are mapped twice.
 """
 

@@ -36,7 +36,7 @@ class IndexedSite:
                 assert "error" not in part.command(op="contract", document=json.loads(contract.document))[0]
         self.failover_time = 0  # A failover sets log time back, but not the clock that dates the log's records.
         self._base = open_tables(file, "test")
-        self._writer = IndexWriter(self._base, Versions(contracts, fold))
+        self._writer = IndexWriter(self._base, Versions(contracts))
         self.jobs = IndexReader(file)
         self.log: list[tuple[int, bytes, bytes]] = []
         self.in_flight: list[tuple[int, bytes, bytes]] = []

@@ -13,7 +13,6 @@ from finality.core.names import Names
 from finality.core.records import KIND, Record
 from finality.features.alerts.rules.budgets import Budgets
 from finality.features.alerts.rules.misses_from_entries import Problems
-from finality.features.alerts.version_4_attempts.watch import AttemptSite, EarlierAttempts
 from finality.features.schedules import checker, input_runs
 from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
 from finality.features.series.overview import Overview, Selection
@@ -60,20 +59,8 @@ class WatchedSite(IndexedSite):
             lambda _, name, __: named[name],
             lambda end, at: at - end > 3_600_000,
             clock=self,
-            on_entry=self._notice,
             removed_at=lambda tenant, name: self.removed_at,
         )
-        attempt_site = AttemptSite(
-            jobs=self.jobs,
-            input=self,
-            send=self.send_events,
-            contract_of_version={one.version: one for one in self._contracts}.get,
-            findings_at=self.sender.findings_at,
-            on_failure_time=self.problems.reconciler.date_failure,
-            on_no_miss=self.problems.reconciler.confirm_no_miss,
-            memory_ns=7 * DAY,
-        )
-        self.attempts = EarlierAttempts(attempt_site, self)
         self.problems.begin(1)
         self.budgets = Budgets(self.jobs, alerting, self, self.problems.problem, self.wall_ns, self.problems.is_history)
 
@@ -110,8 +97,6 @@ class WatchedSite(IndexedSite):
             self.case.now = max(self.case.now, at // 10**6)
             end_retirements(self.jobs, self.registry)
             self.schedules.step()
-            for task in self.attempts.tasks():
-                list(task.run() or ())
             self.validate(3)
             self.problems.step()
 
@@ -147,12 +132,6 @@ class WatchedSite(IndexedSite):
     def reader(self, kind, starts):
         return SimpleNamespace(poll=partial(self._poll, starts), close=list)
 
-    def read_since(self, partitions, since):
-        return self.reader("input", {0: bisect_left(self._stored, since)})
-
-    def records_since(self, partition, since):
-        return self.read_since([partition], since).poll(0, 0)
-
     def send_events(self, events):
         for event in events:
             self.event(event)
@@ -163,9 +142,6 @@ class WatchedSite(IndexedSite):
 
     def _offsets_at(self, settings, topic, partitions, time_ms):
         return {0: bisect_left(self._stored, time_ms * 10**6) if self._rereads else len(self.log)}
-
-    def _notice(self, row):
-        self.attempts.notice(row)
 
     def _poll(self, positions, limit, timeout_s):
         rows = list(enumerate(self.log[positions[0] :], positions[0]))

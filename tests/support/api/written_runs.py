@@ -10,7 +10,6 @@ from typing import Any
 import msgspec
 
 from finality.core.contracts.contract import Contract
-from finality.core.log.genesis import FOLD_VERSION
 from finality.index.packed_entries import unpack
 from finality.index.run_merging import decode_run
 from finality.index.tables import connect, open_tables
@@ -40,12 +39,8 @@ def change_of_entry(entry: dict[str, Any], number: int, partition: int = 0) -> C
 class Versions:
     """Stands in for `SplitLabels`."""
 
-    def __init__(self, contracts: list[Contract], fold: int = FOLD_VERSION) -> None:
+    def __init__(self, contracts: list[Contract]) -> None:
         self._contracts = {contract.version: contract for contract in contracts}
-        self._fold = fold
-
-    def fold_5_since(self) -> float:
-        return 0 if self._fold >= 5 else float("inf")
 
     def __call__(self, version: str) -> tuple[str, ...]:
         return self._contracts[version].split_by if version in self._contracts else ()

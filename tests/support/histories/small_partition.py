@@ -7,7 +7,9 @@ from typing import Any
 
 from finality.core.jobs.fold import Fold
 from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters
+from finality.core.quorum.earlier_fold import EarlierFold, fold_of
 from finality.core.records import COMMAND, EVENT, TICK, Headers
+from finality.verify.refolded_state import RefoldedState
 
 BASE = {"apiVersion": "finality.dev/v1alpha1", "kind": "StatefulJob"}
 JOB = "default/s/i/run/1"
@@ -32,7 +34,7 @@ class Partition:
             sites=sites,
             fold_version=fold,
         )
-        self.fold = Fold(self.genesis)
+        self.fold = Fold(self.genesis) if fold >= 6 else fold_of(self.genesis, RefoldedState(self.genesis))
         self.position = 1
         self.time = 0
         self.number = 0
@@ -44,6 +46,8 @@ class Partition:
         """Fold a record, and return the entries that it produced."""
         self.position += 1
         made = self.fold.step(self.position, kind, None, value, headers)
+        if isinstance(self.fold, EarlierFold):
+            self.fold = fold_of(self.genesis, self.fold.state)
         entries = [json.loads(row.entry) for row in made]
         self.entries += entries
         return entries

@@ -14,7 +14,9 @@ from finality.cli.jobs import app
 from finality.core.errors import DependencyError, UsageError
 from finality.core.hashing import encode
 from finality.core.log.commands import CommandRecord
+from finality.core.log.genesis import FOLD_VERSION
 from finality.core.records import COMMAND
+from finality.site.changes import fold_switch
 from finality.site.open_jobs import commands
 from support.command import faults_of
 from support.histories.long_partition import DAY, START, YEAR, LongPartition, key
@@ -23,7 +25,7 @@ from support.histories.long_partition import DAY, START, YEAR, LongPartition, ke
 class Site:
     """One partition that processes each command at once, unless it is stopped."""
 
-    def __init__(self, monkeypatch: pytest.MonkeyPatch, fold: int = 3) -> None:
+    def __init__(self, monkeypatch: pytest.MonkeyPatch, fold: int = FOLD_VERSION) -> None:
         self.part = part = LongPartition(fold=fold)
         self.commands: list[Any] = []
         self.answers: dict[int, dict[str, Any]] = {}
@@ -31,7 +33,7 @@ class Site:
         handle = SimpleNamespace(genesis=part.genesis, kafka=None, names=None)
         monkeypatch.setattr("finality.cli.direct_access.chosen_site", lambda *_: handle)
         monkeypatch.setattr("finality.api.operations.open_jobs.current_state", lambda *_: part.state)
-        monkeypatch.setattr(commands, "tips_of", lambda _: {0: SimpleNamespace(fold=part.state.fold_version)})
+        monkeypatch.setattr(fold_switch, "tips_of", lambda _: {0: SimpleNamespace(fold=part.state.fold_version)})
         monkeypatch.setattr(commands, "read_control", lambda *_: self)
         monkeypatch.setattr(commands, "give_command", self._give)
         monkeypatch.setattr(commands, "await_command", lambda *_: self.answers)
@@ -77,9 +79,9 @@ def test_many_old_jobs_can_be_closed_right_after_the_switch(monkeypatch: pytest.
         site.part.event("RUNNING", key(f"{number}{'x' * 300}{chr(34) * 100}"), at=START)
     site.part.wait(100 * DAY)
     for words in (("close", "--older-than", "90d"), ("limit", "default", "5")):
-        with pytest.raises(UsageError, match="finality site fold 3"):
+        with pytest.raises(UsageError, match="until the upgrade of this site is complete"):
             run(*words)
-    site.part.command(op="fold", fold=3)
+    site.part.command(op="fold", fold=7)
     assert document("close", "--older-than", "90d")["closed"] == 150
     assert len(site.commands) == 3
 

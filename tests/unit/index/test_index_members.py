@@ -90,16 +90,3 @@ def test_the_api_and_the_command_show_the_last_selected_run(tmp_path, monkeypatc
     for rows in (served, printed["contracts"]):
         assert [row["last_selected"] for row in rows] == ["2026-03-02T02:00:00Z", ""]
     assert "never" in CliRunner().invoke(contracts.app, ["list"]).stdout.splitlines()[2]
-
-
-def test_a_switch_to_fold_version_5_is_noticed_within_a_minute(monkeypatch):
-    switch = SimpleNamespace(command=SimpleNamespace(op="fold", fold=5), at=1_234)
-    monkeypatch.setattr(contract_version_cache.ControlTail, "read", Mock(side_effect=[[], [switch]]))
-    clock = Mock(monotonic_ns=Mock(return_value=0))
-    monkeypatch.setattr(contract_version_cache, "SystemClock", lambda: clock)
-    versions = contract_version_cache.SplitLabels(SimpleNamespace(genesis=SimpleNamespace(fold_version=4)))
-    answers = []
-    for second in (0, 59, 60, 600):
-        clock.monotonic_ns.return_value = second * 10**9
-        answers.append(versions.fold_5_since())
-    assert answers == [float("inf"), float("inf"), 1_234, 1_234]

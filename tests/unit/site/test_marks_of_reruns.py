@@ -23,6 +23,7 @@ from finality.sources.registry import source_by_name
 from finality.workers.ingest.map_batch import BatchMapper, Session
 from support.contract_documents import contract
 from support.histories.long_partition import LongPartition, key
+from support.records.ingest_output import unpacked
 
 DATA = Path(__file__).parents[2] / "data" / "producers"
 RULE = {"on": "VIOLATED", "action": "again", "budget": 1}
@@ -61,16 +62,16 @@ DBT_LINEAGE = recorded(
 )
 
 
-def ingested(folder: Path, name: str, lines: list[str], fold: int = 3) -> list[tuple[int, bytes]]:
+def ingested(folder: Path, name: str, lines: list[str]) -> list[tuple[int, bytes]]:
     """What ingest writes to three partitions. Redaction drops every label that it can."""
     (folder / "records").write_text("\n".join(lines) + "\n")
     source = source_by_name(name)
-    ruled = with_rules(source, RuleSettings(RedactOptions(drop_labels=("*",))), fold)
+    ruled = with_rules(source, RuleSettings(RedactOptions(drop_labels=("*",))))
     place = SourcePartition("raw", "id", 0)
     readings = enumerate(source.read(folder / "records"))
     batch = [RawRecord(place, Record(0, number, None, one.value, one.headers)) for number, one in readings]
     mapper = BatchMapper(3, lambda *_: ruled, {}, 10**6, Counter())
-    return [(out.partition, out.value or b"") for out in mapper.map(batch, {place: Session(0)}, packs=False)]
+    return unpacked(mapper.map(batch, {place: Session(0)}))
 
 
 @pytest.mark.parametrize(
@@ -105,13 +106,6 @@ def test_an_element_of_a_slurm_array_repairs_nothing(tmp_path: Path) -> None:
     ((_, value),) = ingested(tmp_path, "slurm", slurm(ID, "4711_1"))
     assert json.loads(value)["labels"] == {ORDER_LABEL: ID}
     assert b"repairs" not in value
-
-
-def test_earlier_fold_versions_get_no_marks(tmp_path: Path) -> None:
-    for source, records in (("slurm", slurm), ("openlineage", AIRFLOW), ("dbt", DBT_LOG), ("kubernetes", kubernetes)):
-        events = [json.loads(value) for _, value in ingested(tmp_path, source, records(ID), fold=2)]
-        assert events
-        assert not any("repairs" in event for event in events)
 
 
 def test_a_make_up_run_repairs_the_missed_job_and_fills_no_slot(tmp_path: Path) -> None:

@@ -28,7 +28,6 @@ def test_records_are_sent_at_the_rate(rate, records, batches, tmp_path, monkeypa
     monkeypatch.setattr(replay, "time", SimpleNamespace(monotonic=lambda: sum(slept), sleep=slept.append))
     monkeypatch.setattr(replay, "KafkaAppender", Mock(return_value=appender))
     monkeypatch.setattr(replay, "describe", Mock(return_value=("id", 2)))
-    monkeypatch.setattr(replay, "FoldSwitch", Mock())
     events = tmp_path / "events.ndjson"
     events.write_text((json.dumps({"job": "acme/canonical/prod/nightly/1", "phase": "RUNNING"}) + "\n") * records)
     *_, sent = replay.send_files(Mock(), "canonical", [events], rate)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import json
 from typing import Any
 
@@ -11,8 +10,6 @@ import pytest
 from finality.core.errors import UsageError
 from finality.core.event import Event
 from finality.options import RedactOptions, SourceOptions
-from finality.sources.base import Mapped
-from finality.sources.canonical_parsing.strip_new_fields import older_record
 from finality.sources.event_rules import EventRules, RuleSettings, with_rules
 from finality.sources.registry import source_by_name
 
@@ -21,17 +18,16 @@ LATER = {"series": "nightly", "message": "boom", "url": "https://ci.example/1"}
 ENVELOPE = {"specversion": "1.0", "id": "1", "source": "ci", "type": "dev.finality.event.v1"}
 
 
-def mapped(fields: dict[str, Any], everywhere: RedactOptions | None = None, fold: int = 3, **own: Any) -> Event:
+def mapped(fields: dict[str, Any], everywhere: RedactOptions | None = None, **own: Any) -> Event:
     settings = RuleSettings(everywhere or RedactOptions(), {"canonical": SourceOptions(**own)})
-    source = with_rules(source_by_name("canonical"), settings, fold)
+    source = with_rules(source_by_name("canonical"), settings)
     return source.map(json.dumps({"job": JOB, **fields}).encode(), ()).events[0]
 
 
-@pytest.mark.parametrize("fold", [2, 3])
-def test_labels_are_dropped_and_masked_by_both_tables(fold: int) -> None:
+def test_labels_are_dropped_and_masked_by_both_tables() -> None:
     labels = {"user": "a", "user_id": "1", "email": "a@example.com", "team": "data", "trigger": "manual"}
     own = RedactOptions(mask_labels=("email", "user", "tr*"))
-    event = mapped({"labels": labels}, RedactOptions(drop_labels=("user*",)), fold, redact=own)
+    event = mapped({"labels": labels}, RedactOptions(drop_labels=("user*",)), redact=own)
     assert event.labels == {"email": "***", "team": "data", "trigger": "manual"}
 
 
@@ -106,39 +102,3 @@ def test_oversized_text_is_truncated_or_dropped_and_event_is_kept() -> None:
 def test_cloudevents_carry_the_new_fields() -> None:
     value = json.dumps({**ENVELOPE, "data": {"job": JOB, **LATER}}).encode()
     assert source_by_name("cloudevents").map(value, ()).events == (Event(job=JOB, **LATER),)
-
-
-def test_below_version_3_our_own_events_keep_only_what_the_older_release_accepted() -> None:
-    old = {"slot": "1800000000000000000", "labels": {"trigger": "manual"}}
-    assert mapped({**LATER, **old}, fold=2, url_template="https://a/{id}") == Event(job=JOB, **old)
-
-
-class _Scheduler:
-    name = "scheduler"
-
-    def map(self, value: bytes, headers: Any) -> Mapped:
-        run = Event(job=JOB, slot="5", labels={"trigger": "scheduled", "team": "data"}, **LATER)
-        return Mapped((run, Event(job=JOB, ends_children=True)))
-
-
-class _Revised(_Scheduler):
-    def map_before_3(self, value: bytes, headers: Any) -> Mapped:
-        return Mapped((Event(job=JOB, labels={"trigger": "cron"}, **LATER),))
-
-
-@pytest.mark.parametrize(("source", "labels"), [(_Scheduler(), {"team": "data"}), (_Revised(), {"trigger": "cron"})])
-def test_below_version_3_other_sources_give_no_schedule(source: Any, labels: dict[str, str]) -> None:
-    assert with_rules(source, RuleSettings(), 2).map(b"", ()).events == (Event(job=JOB, labels=labels),)
-    assert with_rules(source, RuleSettings(), 3).map(b"", ()) == source.map(b"", ())
-
-
-def test_writers_remove_the_new_fields_and_keep_every_digit() -> None:
-    new = b'{"job":"j","at":1.10,"series":"s"}'
-    old = b'{"job":"j","at":1.10}'
-    head = json.dumps(ENVELOPE, separators=(",", ":")).encode()[:-1]
-    assert older_record("canonical", new) == old
-    for data in (b',"data":%b}' % new, b',"data_base64":"%b"}' % base64.b64encode(new)):
-        assert older_record("cloudevents", head + data) == head + b',"data":%b}' % old
-    assert older_record("canonical", b'{"job":"j","ends_children":true}') is None
-    for source, value in (("jenkins", new), ("canonical", b"[1"), ("canonical", b"\xff"), ("cloudevents", new)):
-        assert older_record(source, value) == value

@@ -16,7 +16,7 @@ LABELS = MANY | {"region": "eu", "trigger": "manual"}
 
 def mapped(spec, labels=LABELS, tenant="default"):
     dependants = Dependants([contract("load", spec)])
-    source = with_rules(source_by_name("canonical"), RuleSettings(dependants=lambda: dependants), 4)
+    source = with_rules(source_by_name("canonical"), RuleSettings(dependants=lambda: dependants))
     record = {"job": f"{tenant}/canonical/prod/run/1", "phase": "FAILED", "labels": labels}
     return source.map(json.dumps(record).encode(), ()).events[0]
 

@@ -76,7 +76,7 @@ def test_dagster_assets_that_share_a_run_id_are_separate_jobs():
             "outputs": [{"namespace": "shop", "name": asset}],
         }
         events += source_by_name("openlineage").map(json.dumps(record).encode(), ()).events
-    assert {key.rpartition("%2F")[2]: job.phase for key, job in folded(events, 3).items()} == {
+    assert {key.rpartition("%2F")[2]: job.phase for key, job in folded(events).items()} == {
         "raw": "SUCCEEDED",
         "clean": "FAILED",
     }

@@ -47,7 +47,7 @@ def ingested(*events, settings=None):
     place = SourcePartition("raw", "id", 0)
     values = [json.dumps({"job": "a/b/c/d/e", **fields}, ensure_ascii=False).encode() for fields in events]
     batch = [RawRecord(place, Record(0, offset, None, value, ())) for offset, value in enumerate(values)]
-    (out,) = BatchMapper(1, lambda *_: source, {}, 10**6, Counter()).map(batch, {place: Session(0)}, True)
+    (out,) = BatchMapper(1, lambda *_: source, {}, 10**6, Counter()).map(batch, {place: Session(0)})
     return list(map(json.loads, out.value.splitlines()))
 
 

@@ -1,4 +1,4 @@
-"""Ingest tells fold version 4 when an old event was stored, and gives earlier versions nothing that they reject."""
+"""Ingest records when an old event was stored."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ NOW = 1_800_000_000 * 10**9
 PLACE = SourcePartition("raw", "id", 0)
 
 
-def ingested(age_s, headers=(), fold=4, **fields):
-    source = with_rules(source_by_name("canonical"), RuleSettings(), fold)
-    mapper = BatchMapper(1, lambda *_: source, {}, 10**6, Counter(), has_version_4=lambda: fold == 4)
+def ingested(age_s, headers=(), **fields):
+    source = with_rules(source_by_name("canonical"), RuleSettings())
+    mapper = BatchMapper(1, lambda *_: source, {}, 10**6, Counter())
     value = json.dumps({"job": "a/b/c/d/e", "at": str(NOW - age_s * 10**9), **fields}).encode()
-    (out,) = mapper.map([RawRecord(PLACE, Record(0, 7, None, value, headers, NOW // 10**6))], {PLACE: Session(0)}, True)
+    (out,) = mapper.map([RawRecord(PLACE, Record(0, 7, None, value, headers, NOW // 10**6))], {PLACE: Session(0)})
     return {name: item for name, item in json.loads(out.value).items() if name not in ("at", "job", "precision")}
 
 
@@ -41,7 +41,6 @@ def test_a_marked_import_has_an_arrival_time_at_any_age():
     assert ingested(0, ((HISTORY, b"true"),)) == {"history": True, "stored": str(NOW + 7)}
 
 
-def test_version_3_gets_neither_the_new_fields_nor_unreadable_metrics():
+def test_an_unreadable_metric_is_kept():
     metrics = {"loss": "-inf", "rows": "1"}
     assert ingested(0, metrics=metrics) == {"metrics": {"loss": "NaN", "rows": "1"}}
-    assert ingested(99, fold=3, metrics=metrics, history=True, stored="5") == {"metrics": {"rows": "1"}}

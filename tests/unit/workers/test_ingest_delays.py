@@ -20,22 +20,21 @@ MINUTE = 60_000
 
 
 @pytest.mark.parametrize(
-    ("phase", "ended", "stored", "is_enabled", "is_marked"),
+    ("phase", "ended", "stored", "is_marked"),
     [
-        ("FAILED", 301, 300, True, True),
-        ("FAILED", 301, 300, False, False),
-        ("FAILED", 6, 5, True, False),
-        ("FAILED", 400, 300, True, False),
-        ("RUNNING", 301, 300, True, False),
+        ("FAILED", 301, 300, True),
+        ("FAILED", 6, 5, False),
+        ("FAILED", 400, 300, False),
+        ("RUNNING", 301, 300, False),
     ],
-    ids=["ingest was down", "earlier fold version", "no wait", "imported while ingest was down", "no ending"],
+    ids=["ingest was down", "no wait", "imported while ingest was down", "no ending"],
 )
-def test_only_timely_final_event_delayed_in_kafka_is_marked(phase, ended, stored, is_enabled, is_marked):
+def test_only_timely_final_event_delayed_in_kafka_is_marked(phase, ended, stored, is_marked):
     event = {"job": "a/s/i/run/1", "at": str((NOW - ended * MINUTE) * 10**6), "phase": phase, "labels": {"team": "x"}}
     place = SourcePartition("ns.raw.canonical", "A" * 22, 0)
     source = Canonical(SourceSettings())
     raw = RawRecord(place, Record(0, 0, None, json.dumps(event).encode(), (), NOW - stored * MINUTE))
-    delays = Delays(lambda: NOW * 10**6, lambda: is_enabled)
+    delays = Delays(lambda: NOW * 10**6)
     mapper = BatchMapper(1, lambda *_: source, {}, 1_000_000, Counter(), None, delays)
-    (written,) = mapper.map([raw], {place: Session(0)}, packs=False)
+    (written,) = mapper.map([raw], {place: Session(0)})
     assert json.loads(written.value)["labels"] == {"team": "x"} | ({DELAYED: "true"} if is_marked else {})

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from finality.core.interfaces import Delivery, NoStepHook, RawRecord, SourcePartition
+from finality.core.log.packs import TRACES
 from finality.core.records import CAUSE, KIND, PART, TRACE, Headers, Record
 from finality.sources.base import Mapped, Reading, SourceSettings
 from finality.sources.canonical import Canonical
@@ -140,8 +141,8 @@ def test_foreign_headers_cannot_make_an_input_record_too_large() -> None:
     sent = _ingested(
         (b"bad", [("big", b"h" * 900_000)]), (GOOD, [(TRACE, b"t" * 900_000)]), (GOOD, [(TRACE, trace)])
     ).sent
-    assert [sum(len(content or b"") for content in headers.values()) < 1_000 for _, headers in sent] == [True] * 3
-    assert [headers.get(TRACE) for _, headers in sent] == [None, None, trace]
+    assert [sum(len(content or b"") for content in headers.values()) < 1_000 for _, headers in sent] == [True] * 2
+    assert [headers.get(TRACES) for _, headers in sent] == [None, b"- " + trace]
 
 
 GOOD_EVENT = b'{"at":"5","job":"t/s/i/k/1","phase":"SUCCEEDED"}'

@@ -17,6 +17,7 @@ from finality.sources.canonical import Canonical
 from finality.workers.ingest.map_batch import BatchMapper, Out, Session
 from finality.workers.ingest.rate_windows import RateWindows
 from support.histories.small_partition import Partition
+from support.records.ingest_output import unpacked
 
 PARTITIONS = 3
 
@@ -31,7 +32,7 @@ def ingested(rates: RateWindows, records: Sequence[RawRecord]) -> list[Out]:
     """What a new session writes for these records."""
     source = Canonical(SourceSettings())
     mapper = BatchMapper(PARTITIONS, lambda *_: source, {}, 1_000_000, Counter(), rates)
-    return list(mapper.map(records, {row.place: Session(0) for row in records}, packs=False))
+    return list(mapper.map(records, {row.place: Session(0) for row in records}))
 
 
 def letters(written: Iterable[Out]) -> list[bytes | None]:
@@ -43,7 +44,7 @@ def test_a_flood_becomes_dead_letters_with_its_bytes_and_other_tenants_pass() ->
     rates = RateWindows({"acme": 2})
     written = ingested(rates, [*records, raw(60, 10)])
     assert letters(written) == [row.record.value for row in records[41::2]]
-    assert len(written) == 61
+    assert len(unpacked(written)) == 61
     assert [figure[1:] for figure in rates.metrics()] == [(10, ("acme",))]
 
 

@@ -51,7 +51,7 @@ class Site:
 
 def test_a_stalled_ingest_puts_every_source_behind_and_lets_log_time_run():
     contents = TickContents(is_stalled=lambda: True)
-    assert [contents.tick(LongPartition(fold=fold).state, START, 0).behind for fold in (3, 4)] == [(), ("*",)]
+    assert contents.tick(LongPartition().state, START, 0).behind == ("*",)
 
 
 def test_a_stop_of_everything_is_in_the_first_tick_and_senders_get_time_to_retry():
@@ -137,14 +137,12 @@ def test_a_forced_failover_leaves_a_gap_although_the_standby_had_an_api():
     assert site.run(20) == [(5, 51)]
 
 
-def test_a_late_source_holds_log_time_only_before_version_4():
-    old = Site(3)
+def test_many_late_sources_hold_only_their_own_tenant():
     site = Site()
-    for one in (old, site):
-        one.run(1)
-        one.late = [f"beta/s{number}" for number in range(101)]
-        one.run(9)
-    assert old.seen.log_time == site.seen.complete_until("beta", "s1") == START + SECOND
+    site.run(1)
+    site.late = [f"beta/s{number}" for number in range(101)]
+    site.run(9)
+    assert site.seen.complete_until("beta", "s1") == START + SECOND
     assert site.seen.complete_until("acme", None) == site.now
 
 

@@ -60,9 +60,7 @@ class Job(msgspec.Struct, kw_only=True):
     - `unmet`: the values that missed, worded as in notifications.
     - `unmet_wording`: the first of these as a list of texts and times. It is absent if that has no time.
     - `attempt_history`: the latest ten attempts and the one that decides, oldest first. It is absent for a run with one
-      attempt, and for jobs from before fold version 5.
-
-    Jobs from before fold version 3 have no series, labels, message, url, metrics or parent.
+      attempt.
     """
 
     key: str

@@ -225,7 +225,7 @@ async def _ping(intake: _Intake, request: _Request, rid: str, tenant: str, order
         phases = [report.phase]
         has_empty_code = not event and request.scope["raw_path"].partition(b"?")[0].endswith(b"/")
         if has_empty_code and await runs.had_exit_code(tenant, name):
-            # The code may have been zero or not. Both endings together give UNPROVEN on every fold version.
+            # The code may have been zero or not. Both endings together give UNPROVEN.
             phases = ["FAILED", "SUCCEEDED"]
             report.reason = "NO_EXIT_CODE"
             report.message = _EMPTY_CODE

@@ -52,11 +52,6 @@ class InputFollower:
         self._portion = Portion(_BATCH)
         self._read_until: dict[int, int] = {}  # in ns, by partition
 
-    @property
-    def partitions(self) -> Collection[int]:
-        """The partitions that it follows."""
-        return self._read_until.keys()
-
     def follow(self, partitions: Collection[int], since: int) -> None:
         """Also read these partitions, from the time `since` (ns) at the latest."""
         for partition in partitions:
@@ -68,7 +63,7 @@ class InputFollower:
         if not self._read_until:
             return []
         if self._reader is None:
-            self._reader = self._open_input(self.partitions, max(0, min(self._read_until.values())))
+            self._reader = self._open_input(self._read_until.keys(), max(0, min(self._read_until.values())))
         try:
             records = self._reader.poll(self._portion.count, 0)
         except IntegrityFault:  # Retention has overtaken the reader.

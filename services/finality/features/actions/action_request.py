@@ -11,7 +11,7 @@ class Order(msgspec.Struct, frozen=True, gc=False):
     """An action request: a command entry of the certified log.
 
     `id` is the idempotency key. `time` is log time in ns, and `expires_after` counts from it. `name`, `series`,
-    `labels` and `slot` (ns UTC) describe the job, from fold version 3 on. `requested_by` is the operator, if any.
+    `labels` and `slot` (ns UTC) describe the job. `requested_by` is the operator, if any.
     `epoch` is the epoch in which the request was made.
     """
 
@@ -46,7 +46,7 @@ class Order(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def describes_job(self) -> bool:
-        """Whether the request has the job's name, series or labels, which implies fold version 3 or later."""
+        """Whether the request has the job's name, series or labels."""
         return bool(self.name or self.series or self.labels)
 
     @property

@@ -2,7 +2,7 @@
 
 `rules/` finds the problems, `outbox/` decides who is notified, `receivers/` formats the messages, and
 `receiver_delivery.py` delivers them to one receiver or to a team's destination. `slack_threads.py` keeps the threads of
-the Slack bot. `version_4_attempts/` finds the results that a retry has hidden under fold version 4.
+the Slack bot.
 
 Start with `service.py`, which connects these parts and stores their state in the notes.
 """

@@ -9,7 +9,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 
-from finality.core.errors import Rejected, UsageError
+from finality.core.errors import Rejected
 from finality.core.event import encode_event
 from finality.core.log.control_topic import ControlLog
 from finality.features.collectors.systems.base import RawRecord
@@ -20,7 +20,6 @@ from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import Context
 from finality.settings.scrubbing import secrets_of
 from finality.site.audit.control_tail import ControlTail
-from finality.site.changes.fold_switch import FoldSwitch
 from finality.site.open_site import OpenSite
 from finality.sources.applied_contracts import AppliedContracts
 from finality.sources.base import SourceSettings
@@ -73,7 +72,6 @@ class KafkaOutlet:
         self._control_due = 0.0
         self._routing = Routing(site.context, options, AppliedContracts(self._control_log))
         self._writer = EventWriter.to_kafka(site.kafka, site.names.raw(self._routing.source), _TIMEOUT_S)
-        self._switch = FoldSwitch(site)
 
     def write(self, record: RawRecord) -> None:
         """Queue a record for Kafka. One that is invalid or too large is dropped and logged."""
@@ -81,8 +79,6 @@ class KafkaOutlet:
             for key, (value, headers) in self._routing.route(record):
                 if record_bytes(None, value, headers) > DEFAULT_MAX_BYTES:
                     raise Rejected("TOO_LARGE", f"the record of {key.decode(errors='replace')} exceeds 1 MiB")
-                if not self._routing.is_raw and not self._switch.is_done():
-                    raise UsageError("its own tenant or instance needs fold version 3; run 'finality site fold 3'")
                 self._writer.write(key, value, headers)
         except Rejected as error:
             self.dropped += 1

@@ -7,7 +7,6 @@ from collections import Counter
 from contextlib import ExitStack
 
 from finality.core.contracts.parse_durations import parse_written_duration
-from finality.core.errors import Retry
 from finality.core.metrics import MetricSample, by_label
 from finality.features.kubernetes.checkpoint import Checkpoints
 from finality.features.kubernetes.client import Client
@@ -20,7 +19,6 @@ from finality.features.kubernetes.site_link import SiteLink
 from finality.features.kubernetes.webhook import Webhook
 from finality.host.shared_resources import Shared
 from finality.runtime.service_log import SERVICE_LOG
-from finality.site.changes.fold_switch import FoldSwitch
 
 
 class KubernetesService:
@@ -100,8 +98,6 @@ class KubernetesService:
     def _begin_term(self, epoch: int) -> Term:
         link = self._link
         options = self._options
-        if link is not None and not FoldSwitch(link.site()).is_done():
-            raise Retry("watching Kubernetes needs fold version 3; run 'finality site fold 3'")
         self._outlet = self._outlet or (HttpOutlet(options) if link is None else KafkaOutlet(link.site()))
         log = options.url if link is None else link.log_id(epoch)
         collector = Collector(self._context, self._client, self._checkpoints, self._outlet, log)

@@ -146,9 +146,7 @@ def _check_target(move: Move, target: ObservedSite, is_archive: bool) -> None:
     if target.quarantined:
         raise IntegrityFault("QUARANTINED", f"{name} computed different results: {target.quarantined}")
     if target.fold < FIRST_FOLD:
-        raise Failed(
-            f"takeovers need fold version {FIRST_FOLD}; upgrade all voters, then run 'finality site fold {FIRST_FOLD}'"
-        )
+        raise Failed(f"{name} cannot take over until the upgrade is complete; see 'finality site status'")
     if len(target.voters) < target.quorum and is_archive:
         raise Failed(f"{name} is an archive since the failover; run 'finality site failback --prepare --to {name}'")
     if len(target.voters) < target.quorum:
@@ -158,12 +156,6 @@ def _check_target(move: Move, target: ObservedSite, is_archive: bool) -> None:
             state = f"but only {len(target.voters)} can vote yet, and its quorum is {target.quorum}"
         advice = quorum_advice(name, target.quorum - len(target.voters), target.catching_up)
         raise Failed(f"{name} has {running}, {state}; {advice}")
-    old = [voter for voter, version in target.voters.items() if version < FIRST_FOLD]
-    if old:
-        raise Failed(
-            f"these voters at {name} run a release that does not support takeovers: {', '.join(sorted(old))}; upgrade "
-            "them first"
-        )
 
 
 def _check_planned(wanted: TakeoverRequest, move: Move, seen: Mapping[str, ObservedSite]) -> None:

@@ -1,4 +1,4 @@
-"""Corrects the states of Jobs and Pods from fold version 3 on.
+"""Corrects the states of Jobs and Pods.
 
 Source: Kubernetes documentation, "Jobs" (parallel execution, backoff limit per index) and "Pod Lifecycle".
 """

@@ -19,6 +19,7 @@ from finality.settings import Context
 from finality.sources.registry import build, pick
 from finality.workers.ingest.map_batch import BatchMapper, Session
 from support.api.intake_case import IntakeCase
+from support.records.ingest_output import unpacked
 
 OWN = {"job": {"id": "7"}, "phase": "FAILED", "labels": {"secret": "x"}}
 JOB = {"namespace": "prod", "name": "etl"}
@@ -41,11 +42,11 @@ def post(path, body, tenants):
 
 def ingested(source, sent, **settings):
     context = Context(sites={}, sources={source: SourceOptions(**settings)})
-    site = SimpleNamespace(names=Names(), context=context, genesis=SimpleNamespace(fold_version=4))
+    site = SimpleNamespace(names=Names(), context=context)
     place = SourcePartition(site.names.raw(source), "A" * 22, 0)
-    mapper = BatchMapper(1, chooser(site, sources_of(context), lambda: 4), {}, 10**6, Counter())
+    mapper = BatchMapper(1, chooser(site, sources_of(context)), {}, 10**6, Counter())
     batch = [RawRecord(place, Record(0, 0, None, sent.value, sent.headers))]
-    return [json.loads(out.value) for out in mapper.map(batch, {place: Session(0)}, source == "canonical")]
+    return [json.loads(value) for _, value in unpacked(mapper.map(batch, {place: Session(0)}))]
 
 
 @pytest.mark.parametrize("source", RECORDS)

@@ -47,14 +47,6 @@ def test_any_host_recovers_without_two_shared_slots_or_with_the_rule_turned_off(
     assert (slot(site, 2.05, "db1"), site.series("load").status) == (["recovered"], "ok")
 
 
-@pytest.mark.parametrize("fold", [4])
-def test_the_rule_waits_for_fold_version_5(watched):
-    site = watched(load=HOURLY)
-    slot(site, 1, "db1", "db2")
-    assert slot(site, 2, "db2!") == ["VIOLATED"]
-    assert slot(site, 2.05, "db1") == ["recovered"]
-
-
 def test_hosts_that_take_turns_recover_each_other(watched):
     site = watched(load={**HOURLY, "expect": {"cron": "* * * * *", "grace": "5m"}})
     for number in range(1, 7):

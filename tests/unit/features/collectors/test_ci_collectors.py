@@ -25,7 +25,7 @@ def events(kind: str, records: list[RawRecord]) -> list[Event]:
 
 
 def phases(kind: str, records: list[RawRecord]) -> dict[str, str]:
-    jobs = folded(events(kind, records), 3)
+    jobs = folded(events(kind, records))
     return {key.split("/", 3)[3].replace("%2F", "/"): job.phase for key, job in jobs.items()}
 
 

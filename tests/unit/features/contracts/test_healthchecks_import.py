@@ -113,7 +113,7 @@ def test_only_an_imported_uuid_of_the_tenant_gets_the_name_of_its_check(file):
             for path in (f"{own}/{UUID.upper()}/start", f"{own}/db-backup/1", f"{own}/{other}", f"{foreign}/{UUID}"):
                 assert http.get(f"/hc/{path}").text == "OK"
     assert [event.series for event in case.events] == ["db-backup", "db-backup", other, UUID]
-    assert [job.phase for job in folded(case.events, 3).values()] == ["FAILED", "SUCCEEDED", "SUCCEEDED"]
+    assert [job.phase for job in folded(case.events).values()] == ["FAILED", "SUCCEEDED", "SUCCEEDED"]
 
 
 def test_a_ping_by_uuid_is_to_be_repeated_while_the_contracts_are_unknown():

@@ -75,7 +75,7 @@ def test_streams_and_the_exit_code_pass_through_and_are_reported(case):
     assert event.message == "a\ufffd\ndenied: [token]"
     assert event.metrics.items() >= {"rows": "12", "ratio": "0.001", "exit_code": "3"}.items()
     assert int(event.metrics["peak_memory_bytes"]) > 10**5 > float(event.metrics["cpu_seconds"])
-    assert [(key.split("/")[0], one.phase) for key, one in folded(case.events, 3).items()] == [("acme", "FAILED")]
+    assert [(key.split("/")[0], one.phase) for key, one in folded(case.events).items()] == [("acme", "FAILED")]
 
 
 def run_into(destination, script, *options):
@@ -231,7 +231,7 @@ def test_reports_wait_in_a_private_spool_for_the_next_call_with_the_same_token(c
     min(folder.iterdir()).write_text("damaged")
     with job("backup"):
         pass
-    assert [one.phase for one in folded(case.events, 3).values()] == ["SUCCEEDED", "FAILED", "SUCCEEDED"]
+    assert [one.phase for one in folded(case.events).values()] == ["SUCCEEDED", "FAILED", "SUCCEEDED"]
     until(lambda: not list(folder.iterdir()), "an empty spool")
 
 
@@ -447,7 +447,7 @@ def test_each_try_is_an_attempt_of_one_run(case, tmp_path):
     assert endings(case) == [(1, "RETRYING"), (2, "RETRYING"), (3, "SUCCEEDED")]
     assert [event.message for event in case.events if event.end] == ["error 1", "error 2", ""]
     assert all(event.labels["host"] for event in case.events)
-    assert [one.phase for one in folded(case.events, 5).values()] == ["SUCCEEDED"]
+    assert [one.phase for one in folded(case.events).values()] == ["SUCCEEDED"]
     assert b"attempt 2 of 5 of backup failed" in done.stderr
     assert b"--retry" not in done.stderr
 
@@ -471,7 +471,7 @@ def test_a_signal_stops_the_retries_and_the_run_fails(case, script):
         process.send_signal(signal.SIGTERM)
         assert process.wait(60) == -signal.SIGTERM
     assert endings(case)[-1] == (1, "FAILED")
-    assert [one.phase for one in folded(case.events[::-1], 5).values()] == ["FAILED"]
+    assert [one.phase for one in folded(case.events[::-1]).values()] == ["FAILED"]
 
 
 @pytest.mark.parametrize("option", ["--attempts=0", "--attempts=11", "--attempts=x", "--retry-delay=soon"])

@@ -38,7 +38,7 @@ def http(case):
 
 
 def phases(case):
-    return [job.phase for job in folded(case.events, 3).values()]
+    return [job.phase for job in folded(case.events).values()]
 
 
 def run(*command):

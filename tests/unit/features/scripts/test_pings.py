@@ -30,7 +30,7 @@ def client_of(case, role="producer", tenants=("acme",)):
 
 
 def phases(case):
-    return [job.phase for job in folded(case.events, 3).values()]
+    return [job.phase for job in folded(case.events).values()]
 
 
 def test_a_start_and_the_next_ending_are_one_run_across_processes(case):

@@ -149,7 +149,7 @@ def test_the_application_fails_with_the_error_from_standard_output(launcher):
     done = subprocess.run([*words, "job.py"], env=os.environ | variables, capture_output=True, text=True, check=False)
     assert done.stdout == "KeyError: job.py\n"
     assert done.stderr == "INFO ShutdownHookManager: called\n"
-    jobs = folded([event for event in case.events if not event.ends_children], 4)
+    jobs = folded([event for event in case.events if not event.ends_children])
     assert {key.split("/")[1]: job.phase for key, job in jobs.items()} == {"script": "FAILED", "openlineage": "FAILED"}
     assert {error_line(event.message) for event in case.events if event.message} == {"KeyError: job.py"}
 

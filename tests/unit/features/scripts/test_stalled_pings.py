@@ -70,7 +70,7 @@ def test_a_stall_changes_neither_the_start_nor_the_end_of_a_run(case, query):
         time.sleep(0.5)
         ended = ping_and_leave(case, f"backup/0{query}")
     until(lambda: len(case.events) == 2, "both pings")
-    (job,) = folded(case.events, 4).values()
+    (job,) = folded(case.events).values()
     assert is_within(job.start, started)
     assert is_within(job.end, ended)
 
@@ -81,7 +81,7 @@ def test_a_stall_does_not_lengthen_a_run_without_a_rid(case):
     with stalled(case):
         ended = ping_and_leave(case, "backup/0")
     until(lambda: len(case.events) == 2, "both pings")
-    (job,) = folded(case.events, 4).values()
+    (job,) = folded(case.events).values()
     assert is_within(job.end, ended)
 
 
@@ -93,6 +93,6 @@ def test_a_start_its_retry_and_its_ending_are_one_run_when_they_are_read_togethe
         for path in ("backup/start", "backup/start", "backup/0"):
             ping_and_leave(case, path)
     until(lambda: len(case.events) == 3, "all pings")
-    (job,) = folded(case.events, 4).values()
+    (job,) = folded(case.events).values()
     assert job.phase == "SUCCEEDED"
     assert 0 < job.start <= job.end

@@ -134,7 +134,7 @@ class Topic:
 @pytest.fixture
 def reading():
     topic = Topic()
-    mapper = Mapper(CONTEXT, lambda: 3)
+    mapper = Mapper(CONTEXT)
     return topic, MappingReader(CONTEXT, "primary", topic, topic, mapper, lambda: ["jobs", "x"], Counter(), SERVICE_LOG)
 
 

@@ -30,7 +30,7 @@ def with_pattern(order, start, pattern, tenant="red"):
 
 
 def tenants_read(topic, followed):
-    mapper = Mapper(CONTEXT, lambda: 3)
+    mapper = Mapper(CONTEXT)
     reader = MappingReader(CONTEXT, "primary", topic, followed, mapper, lambda: ["jobs"], Counter(), SERVICE_LOG)
     return [reader.map(raw).events[0].job.split("/")[0] for raw in reader.poll(10, 0)]
 

@@ -109,7 +109,7 @@ def test_a_pipeline_that_was_retried_has_the_new_ending():
     ends = (("failed", "2026-05-04T10:02:01Z"), ("running", None), ("success", "2026-05-04T10:12:00Z"))
     events = [one(PIPELINE | {"status": status, "finished_at": end}) for status, end in ends]
     for how, mixed in event_orderings(events):
-        (job,) = folded(mixed, version=2).values()
+        (job,) = folded(mixed).values()
         assert (job.phase, job.conflict) == ("SUCCEEDED", False), how
 
 

@@ -14,7 +14,6 @@ from finality.features.contracts.dry_run import Rehearsal
 from finality.options import CollectorOptions
 from finality.sources.base import Reading, Source
 from finality.sources.declared.presets import preset_names, preset_text
-from finality.sources.older_fold_versions import as_folded
 from finality.sources.registry import SOURCES, source_by_name
 from support.conformance.causes import CAUSES, WITHOUT_CAUSES
 from support.conformance.ci_models import GITHUB, GITLAB, JENKINS, show_github, show_gitlab, show_jenkins
@@ -31,7 +30,6 @@ from support.systems.polling import Polling
 from support.web.raw_servers import RawServer
 
 MODELS = (GITHUB, GITLAB, JENKINS, *SOURCE_MODELS, *WORKFLOW_MODELS, *PRESET_MODELS)
-FOLD = 4
 each_model = pytest.mark.parametrize("model", MODELS, ids=lambda model: f"{model.source}-{model.kind}")
 
 
@@ -112,7 +110,7 @@ def test_a_job_shows_the_current_state_after_each_event_in_either_order(model: M
         for now in run:
             events += modelled(model, events_of(model, now))
             for ordered in (events, events[::-1] + events):
-                found = [(job.phase, bool(job.conflict)) for _, job in sorted(folded(ordered, FOLD).items())]
+                found = [(job.phase, bool(job.conflict)) for _, job in sorted(folded(ordered).items())]
                 assert found == [(phase, False) for phase in model.phases(now)], now.words
 
 
@@ -142,7 +140,7 @@ def server() -> Iterator[RawServer]:
 def summary(events: list[Event]) -> dict[str, object]:
     events = [event for event in events if not event.ends_children]
     latest = {event.job: (event.series, event.labels) for event in events}
-    return {key: (job.phase, job.start, job.end, *latest[key]) for key, job in folded(events, FOLD).items()}
+    return {key: (job.phase, job.start, job.end, *latest[key]) for key, job in folded(events).items()}
 
 
 @pytest.mark.parametrize(
@@ -179,10 +177,3 @@ def test_slurms_completion_messages_and_accounting_rows_give_the_same_jobs() -> 
                 pushed += source_of("slurm").map(json.dumps(message).encode(), ()).events
                 assert summary(polled) == summary(pushed), now.words
             assert summary(polled) == summary(polled + pushed), now.words
-
-
-def test_a_row_with_unix_times_keeps_its_rank_while_an_older_release_may_follow_it() -> None:
-    now = next(runs_of(SLURM))[0]
-    row = SLURM.record(now)
-    found = [as_folded(source_of("slurm"), fold).map(row.value, row.headers).events[0] for fold in (2, 3, 4)]
-    assert [int(event.revision_epoch) for event in found] == [now.at, now.at, now.at * 1000]

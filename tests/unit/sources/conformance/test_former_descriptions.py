@@ -11,6 +11,7 @@ import pytest
 from finality.core.event import Event, decode_event
 from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.log.control_topic import ControlLog
+from finality.core.log.genesis import FOLD_VERSION
 from finality.core.names import Names
 from finality.core.records import COMMAND, FORCED, KIND, Record
 from finality.features.collectors.kafka_output import Routing
@@ -51,14 +52,14 @@ PERCONA = {
 
 
 class Ingesting:
-    """Ingest's mapping at a site with this fold version."""
+    """Ingest's mapping under the contracts of a control log."""
 
-    def __init__(self, fold: int = 4) -> None:
+    def __init__(self) -> None:
         self.log = ControlLog()
         context = Context(sites={})
-        self.log.fold = fold
-        site = SimpleNamespace(names=Names(), context=context, genesis=SimpleNamespace(fold_version=4))
-        choose = chooser(site, sources_of(context), lambda: fold, AppliedContracts(lambda: self.log))
+        self.log.fold = FOLD_VERSION
+        site = SimpleNamespace(names=Names(), context=context)
+        choose = chooser(site, sources_of(context), AppliedContracts(lambda: self.log))
         self._mapper = BatchMapper(1, choose, {}, 10**6, Counter())
 
     def command(self, op: str, *headers: tuple[str, bytes], **fields: object) -> None:
@@ -68,11 +69,10 @@ class Ingesting:
     def event(self, source: str, record: dict) -> Event:
         place = SourcePartition(Names().raw(source), "A" * 22, 0)
         batch = [RawRecord(place, Record(0, 0, None, json.dumps(record).encode(), ()))]
-        (out,) = self._mapper.map(batch, {place: Session(0)}, False)
+        (out,) = self._mapper.map(batch, {place: Session(0)})
         return decode_event(out.value)
 
 
-@pytest.mark.parametrize("fold", [3, 4])
 @pytest.mark.parametrize(
     ("source", "record", "spec", "series"),
     [
@@ -91,15 +91,14 @@ class Ingesting:
         ("gitlab", PIPELINE, {"selector": {"series": "a/b@*"}}, "a/b@fix"),
     ],
 )
-def test_the_former_series_stays_only_for_a_contract_that_needs_it(fold, source, record, spec, series) -> None:
-    site = Ingesting(fold)
+def test_the_former_series_stays_only_for_a_contract_that_needs_it(source, record, spec, series) -> None:
+    site = Ingesting()
     site.command("contract", document=tree(spec))
     assert site.event(source, record).series == series
 
 
-@pytest.mark.parametrize("fold", [1, 2, 3, 4])
-def test_the_former_ref_stays_on_every_fold_version(fold: int) -> None:
-    site = Ingesting(fold)
+def test_the_former_ref_stays_for_a_contract_that_needs_it() -> None:
+    site = Ingesting()
     assert site.event("gitlab", PIPELINE).labels["ref"] == "fix"
     site.command("contract", document=tree({"selector": {"labels": {"ref": REF}}}))
     assert site.event("gitlab", PIPELINE).labels["ref"] == REF

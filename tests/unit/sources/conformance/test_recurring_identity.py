@@ -39,7 +39,7 @@ def phases(folder: Path, rows: list[dict[str, object]], without: str = "") -> li
     names = [name for name in rows[0] if name != without]
     path = folder / "sacct.txt"
     path.write_text("\n".join("|".join(map(str, row)) for row in [names, *([row[n] for n in names] for row in rows)]))
-    return [job.phase for job in folded(map_file(source_by_name("slurm"), path).events, 4).values()]
+    return [job.phase for job in folded(map_file(source_by_name("slurm"), path).events).values()]
 
 
 @pytest.mark.parametrize("without", ["", "Eligible"])
@@ -70,7 +70,7 @@ def message_of(row: dict[str, object], **more: str) -> bytes:
 def test_a_file_of_completion_messages_has_the_same_runs_as_the_rows(tmp_path: Path) -> None:
     rows = cron_rows("FAILED", "COMPLETED", "TIMEOUT")
     (tmp_path / "messages").write_bytes(b"\n".join(map(message_of, rows)))
-    found = folded(map_file(source_by_name("slurm"), tmp_path / "messages").events, 4)
+    found = folded(map_file(source_by_name("slurm"), tmp_path / "messages").events)
     assert [key.rpartition("/")[2] for key in found] == ["88", f"88@{T + 611}", f"88@{T + DAY + 611}"]
     assert [job.phase for job in found.values()] == phases(tmp_path, rows)
 
@@ -82,7 +82,7 @@ def test_a_file_of_completion_messages_has_the_same_runs_as_the_rows(tmp_path: P
 def test_a_single_completion_message_is_a_run_if_scrontab_wrote_its_script(comment: str, expected: list[str]) -> None:
     messages = [message_of(row, script=f"#!/bin/sh\n# {comment}\ncopy\n") for row in cron_rows("FAILED", "COMPLETED")]
     events = [event for message in messages for event in source_by_name("slurm").map(message, ()).events]
-    assert [job.phase for job in folded(events, 4).values()] == expected
+    assert [job.phase for job in folded(events).values()] == expected
 
 
 def test_the_collector_finds_the_run_before_its_window() -> None:

@@ -56,7 +56,7 @@ def outcomes(series: str, events: list[Event]) -> list[str]:
 def test_an_idle_command_has_no_nodes_and_a_series_of_its_own(tmp_path: Path, command: str) -> None:
     log = COMMANDS[command]["log"]
     assert endings(checked(tmp_path, log)) == {(f"dbt {command}", "SUCCEEDED")}
-    assert [job.phase for job in folded(streamed(log), 4).values()] == ["SUCCEEDED"]
+    assert [job.phase for job in folded(streamed(log)).values()] == ["SUCCEEDED"]
     assert {event.series for event in streamed(log)} == {"", f"dbt {command}"}
     assert {event.series for event in streamed(at_level_info(command))} == {""}
 

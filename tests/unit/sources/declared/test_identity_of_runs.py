@@ -10,7 +10,6 @@ from finality.cli.sources import app
 from finality.core.errors import Rejected
 from finality.sources.declared.document import load_source_documents
 from finality.sources.declared.mapping import compile_source
-from finality.sources.declared.run_times import version_4_fields
 from finality.sources.suggesting.suggest import suggest_source
 
 HEAD = "apiVersion: finality.dev/v1alpha1\nkind: Source\nmetadata: {name: own}\nspec:\n"
@@ -73,11 +72,6 @@ def test_runs_that_are_keyed_by_their_id_are_read_and_drafted(wrap):
     assert [(one.job.rpartition("/")[2], one.series, one.phase) for one in events] == [
         (f"1{n}.head", "sim", "SUCCEEDED") for n in DAYS
     ]
-
-
-def test_members_need_fold_version_4():
-    (document,) = load_source_documents(HEAD + "  each: Jobs[*]\n  id: $name\n", "")
-    assert version_4_fields(document.spec) == ["each with [*]", "$name"]
 
 
 def test_each_item_of_a_batch_is_unwrapped():

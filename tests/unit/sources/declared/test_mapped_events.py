@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from msgspec.structs import asdict
 
 from finality.core.errors import Rejected
-from finality.core.event import Answer, Event, Lease, check_event, encode_event, has_version_3_field
+from finality.core.event import Answer, Event, Lease, check_event
 from finality.options import RedactOptions
 from finality.sources.base import NOTHING
 from finality.sources.event_rules import RuleSettings
@@ -82,24 +82,18 @@ def test_a_mapping_sets_every_field() -> None:
     assert ending == Event(job=job, at=AT, ends_children=True)
 
 
-def test_older_fold_versions_get_no_new_fields_and_redaction_applies() -> None:
-    (older,) = FULL.for_fold_version(2).map_decoded(RECORD, (), None, -1).events
-    assert not has_version_3_field(encode_event(older))
-    assert older.slot == ""
-    assert older.phase == "FAILED"
-    assert "trigger" not in older.labels
+def test_redaction_applies() -> None:
     rules = RuleSettings(RedactOptions(mask_messages=("token=\\S+",), drop_labels=("owner",)))
-    event = FULL.for_fold_version(3, rules).map(json.dumps(RECORD).encode(), ()).events[0]
+    event = FULL.with_rules(rules).map(json.dumps(RECORD).encode(), ()).events[0]
     assert event.message == "***"
     assert "owner" not in event.labels
 
 
-def test_a_rerun_also_reports_for_the_original_job_from_fold_version_3_on() -> None:
+def test_a_rerun_also_reports_for_the_original_job() -> None:
     source = source_of("id: i\nlabels: {finality.dev/order: request}")
     record = {"i": 1, "request": "a" * 32}
-    for fold, repairs in ((2, [""]), (3, ["", "a" * 32])):
-        events = source.for_fold_version(fold).map_decoded(record, (), None, -1).events
-        assert [event.repairs for event in events] == repairs
+    events = source.with_rules().map_decoded(record, (), None, -1).events
+    assert [event.repairs for event in events] == ["", "a" * 32]
 
 
 def test_values_come_from_the_key_the_headers_and_the_timestamp() -> None:
@@ -236,7 +230,7 @@ VALUES = st.recursive(
 @given(st.dictionaries(st.sampled_from(sorted(RECORD)), VALUES, max_size=2))
 def test_any_record_gives_valid_events_or_is_rejected(changes: dict[str, object]) -> None:
     try:
-        mapped = FULL.for_fold_version(3).map(json.dumps(RECORD | changes).encode(), ())
+        mapped = FULL.with_rules().map(json.dumps(RECORD | changes).encode(), ())
     except Rejected:
         return
     for event in mapped.events:

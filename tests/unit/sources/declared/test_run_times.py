@@ -1,12 +1,10 @@
 """Sources report a run's start, end and last values without guessing."""
 
 import json
-from types import SimpleNamespace
 
 import pytest
 
 from finality.core.errors import UsageError
-from finality.features.topics import apply
 from finality.sources.registry import source_by_name
 from finality.sources.suggesting.suggest import suggest_source
 from support.records.declared_sources import event_of, source_in, source_of
@@ -64,15 +62,6 @@ def test_a_draft_never_takes_the_start_for_the_end(more, end):
 def test_a_metric_that_is_not_a_number_is_unreadable(spec, value):
     mapped = source_of(BASE + spec).map(json.dumps({"i": 1, "s": "failed", "m": {"loss": value}}).encode(), ())
     assert mapped.events[0].metrics == {"loss": "NaN"}
-
-
-@pytest.mark.parametrize("spec", ["duration: d", "types: [{duration: d}]", "startsOn: [running]"])
-def test_new_fields_cannot_be_applied_below_version_4(monkeypatch, spec):
-    monkeypatch.setattr(apply, "open_site", lambda *_: SimpleNamespace(genesis=SimpleNamespace(fold_version=3)))
-    monkeypatch.setattr(f"{apply.FoldSwitch.__module__}.tips_of", lambda _: {0: SimpleNamespace(fold=3)})
-    change = apply.Change("acme", "pay", source_of(f"{BASE}at: t\n{spec}").document)
-    with pytest.raises(UsageError, match="finality site fold 4"):
-        apply.apply_changes(None, "primary", [change])
 
 
 @pytest.mark.parametrize("pods", [{}, {"active": 1}, {"failed": 1}, {"uncountedTerminatedPods": {"failed": ["a"]}}])

@@ -62,7 +62,7 @@ PAGE = "https://example.com/a/b/runs/1"
 
 @cache
 def jobs_of(name):
-    return folded((event for file in FILES[name] for event in map_file(source_by_name(name), file).events), 3)
+    return folded(event for file in FILES[name] for event in map_file(source_by_name(name), file).events)
 
 
 def first(source, record):

@@ -7,7 +7,6 @@ import json
 import pytest
 
 from finality.sources.base import SourceSettings
-from finality.sources.older_fold_versions import as_folded
 from finality.sources.registry import source_by_name
 
 AT = "2026-03-02T00:00:{:02d}Z"
@@ -75,14 +74,15 @@ CASES = [
     ("slurm", {**SLURM, "@eligible": AT.format(0), "nodes": ""}, {}),
     ("google-borg", b"5,,7,0,1306108,1,kim,0,2,,,,", {"node": "1306108", "user": "kim"}),
 ]
+PLACEMENT = {key for _, _, added in CASES for key in added}
 
 
 @pytest.mark.parametrize(("name", "record", "added"), CASES)
-def test_fold_version_3_adds_exactly_these_labels_and_metrics(name, record, added):
+def test_a_record_gives_exactly_these_placement_labels_and_metrics(name, record, added):
     value = record if isinstance(record, bytes) else json.dumps(record).encode()
     source = source_by_name(name, SourceSettings())
-    new, old = (as_folded(source, fold).map(value, ()).events[-1] for fold in (3, 2))
-    assert dict((new.labels | new.metrics).items() - (old.labels | old.metrics).items()) == added
+    event = source.map(value, ()).events[-1]
+    assert {key: text for key, text in (event.labels | event.metrics).items() if key in PLACEMENT} == added
 
 
 def test_a_users_label_of_the_same_name_stays():

@@ -73,18 +73,18 @@ def test_the_idle_time_before_a_retry_does_not_count_against_a_limit(tmp_path):
 
 def test_a_retried_pipeline_is_a_second_attempt_in_any_order():
     for how, events in event_orderings(pipeline_events(RETRIED_PIPELINE)):
-        (job,) = folded(events, 3).values()
+        (job,) = folded(events).values()
         assert job.phase == "SUCCEEDED", how
         assert job.attempts == 2, how
         assert (job.end - job.start) // 10**9 == 300, how
-    (job,) = folded(pipeline_events(RETRIED_PIPELINE[:3]), 3).values()
+    (job,) = folded(pipeline_events(RETRIED_PIPELINE[:3])).values()
     assert job.phase == "RUNNING"
     assert job.attempts == 2
 
 
 def test_queueing_between_stages_is_not_a_retry():
     ended = pipeline_hook(1, "success", ("09:00:00", "09:00:02"), "09:10:02", 480)
-    (job,) = folded(pipeline_events([RETRIED_PIPELINE[0], ended]), 3).values()
+    (job,) = folded(pipeline_events([RETRIED_PIPELINE[0], ended])).values()
     assert job.attempts == 1
     assert (job.end - job.start) // 10**9 == 600
 

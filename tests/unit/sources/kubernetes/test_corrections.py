@@ -1,4 +1,4 @@
-"""From fold version 3 on, a stopped Pod is cancelled and a parallel Job counts only real retries."""
+"""A stopped Pod is cancelled and a parallel Job counts only real retries."""
 
 from __future__ import annotations
 
@@ -17,34 +17,31 @@ COMPLETE = {"conditions": [{"type": "Complete", "status": "True"}]}
 THREE = {"parallelism": 3, "completions": 3, "completionMode": "Indexed"}
 
 
-def both(box: dict[str, Any]) -> tuple[Event, Event]:
-    """The event in version 3, and before it."""
-    record = json.dumps(box).encode()
-    return SOURCE.map(record, ()).events[0], SOURCE.map_before_3(record, ()).events[0]
+def event_of(box: dict[str, Any]) -> Event:
+    return SOURCE.map(json.dumps(box).encode(), ()).events[0]
 
 
 @pytest.mark.parametrize(
-    ("spec", "status", "attempt", "before"),
+    ("spec", "status", "attempt"),
     [
-        (THREE | {"backoffLimit": 0}, FAILED | {"failed": 3}, 1, 3),
-        (THREE | {"backoffLimit": 6}, FAILED | {"failed": 3}, 1, 3),  # The deadline stopped all three.
-        (THREE | {"backoffLimitPerIndex": 0}, FAILED | {"failed": 3, "failedIndexes": "0-2"}, 1, 3),
-        (THREE | {"backoffLimitPerIndex": 0}, {"failed": 2, "active": 1, "failedIndexes": "0,2"}, 1, 3),
-        (THREE | {"backoffLimitPerIndex": 1}, FAILED | {"failed": 4, "succeeded": 1, "failedIndexes": "0,2"}, 3, 4),
-        (THREE, {"failed": 1, "active": 2}, 1, 2),
-        (THREE, {"failed": 1, "active": 3}, 2, 2),
-        (THREE, COMPLETE | {"succeeded": 3}, 1, 1),
-        (THREE, COMPLETE | {"succeeded": 3, "failed": 2}, 3, 3),
-        ({"parallelism": 2}, FAILED | {"failed": 2}, 1, 2),
-        ({"parallelism": 1, "completions": 1}, FAILED | {"failed": 3}, 3, 3),
+        (THREE | {"backoffLimit": 0}, FAILED | {"failed": 3}, 1),
+        (THREE | {"backoffLimit": 6}, FAILED | {"failed": 3}, 1),  # The deadline stopped all three.
+        (THREE | {"backoffLimitPerIndex": 0}, FAILED | {"failed": 3, "failedIndexes": "0-2"}, 1),
+        (THREE | {"backoffLimitPerIndex": 0}, {"failed": 2, "active": 1, "failedIndexes": "0,2"}, 1),
+        (THREE | {"backoffLimitPerIndex": 1}, FAILED | {"failed": 4, "succeeded": 1, "failedIndexes": "0,2"}, 3),
+        (THREE, {"failed": 1, "active": 2}, 1),
+        (THREE, {"failed": 1, "active": 3}, 2),
+        (THREE, COMPLETE | {"succeeded": 3}, 1),
+        (THREE, COMPLETE | {"succeeded": 3, "failed": 2}, 3),
+        ({"parallelism": 2}, FAILED | {"failed": 2}, 1),
+        ({"parallelism": 1, "completions": 1}, FAILED | {"failed": 3}, 3),
     ],
 )
-def test_only_a_replaced_pod_is_a_retry(
-    spec: dict[str, Any], status: dict[str, Any], attempt: int, before: int
-) -> None:
-    new, old = both({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"uid": "a"}, "spec": spec, "status": status})
-    assert new.attempt == attempt
-    assert old.attempt == before
+def test_only_a_replaced_pod_is_a_retry(spec: dict[str, Any], status: dict[str, Any], attempt: int) -> None:
+    event = event_of(
+        {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"uid": "a"}, "spec": spec, "status": status}
+    )
+    assert event.attempt == attempt
 
 
 @pytest.mark.parametrize(
@@ -69,7 +66,6 @@ def test_a_pod_is_cancelled_only_if_its_deletion_ended_it(
     deletion = {"deletionTimestamp": f"2026-01-05T03:00:{10 + grace}Z", "deletionGracePeriodSeconds": grace}
     state = {"terminated": {"finishedAt": f"2026-01-05T03:00:{second:02}Z", **ending}}
     status = {"phase": "Failed", "containerStatuses": [{"state": state}], **status}
-    new, old = both({"apiVersion": "v1", "kind": "Pod", "metadata": {"uid": "a", **deletion}, "status": status})
-    assert new.phase == phase
-    assert old.phase == "FAILED"
-    assert (new.reason == "DELETED") == (phase == "CANCELLED")
+    event = event_of({"apiVersion": "v1", "kind": "Pod", "metadata": {"uid": "a", **deletion}, "status": status})
+    assert event.phase == phase
+    assert (event.reason == "DELETED") == (phase == "CANCELLED")

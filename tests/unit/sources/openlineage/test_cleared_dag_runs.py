@@ -42,12 +42,6 @@ def test_each_start_is_an_attempt_and_the_latest_counts(records: list[bytes], ph
         assert state.attempts == attempts
 
 
-def test_older_fold_versions_get_the_events_that_they_always_got() -> None:
-    (event,) = OpenLineage(SourceSettings()).map_before_3(AGAIN, {}).events
-    assert event.attempt == 1
-    assert event.revision == ""
-
-
 # The provider's IDs for the DAG `billing` in the namespace `airflow`, at first and after two clearings. The logical
 # dates are 2026-05-03T00:00:00Z and 2026-05-04T04:59:58.123456Z.
 SCHEDULED_IDS = ("019deb22-8000-7903-8641-4e6bbace9516", "019deb22-8000-7efb-9218-521502dc8c21")

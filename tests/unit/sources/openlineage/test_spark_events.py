@@ -13,8 +13,8 @@ from support.records.spark_recordings import recording
 SOURCE = OpenLineage(SourceSettings("acme", "prod"))
 
 
-def mapped(records, map_record=SOURCE.map):
-    events = [event for record in records for event in map_record(json.dumps(record).encode(), ()).events]
+def mapped(records):
+    events = [event for record in records for event in SOURCE.map(json.dumps(record).encode(), ()).events]
     return [event for event in events if not event.ends_children]
 
 
@@ -26,20 +26,6 @@ def test_a_failed_query_outranks_its_applications_complete_in_any_order(name):
         assert (application.phase, application.conflict) == ("INCONCLUSIVE", False), order
     (failure,) = [event for event in events if event.phase == "FAILED"]
     assert failure.message.startswith("java.lang.RuntimeException: the ledger does not balance\n")
-
-
-@pytest.mark.parametrize("name", ["plain-four-writes", "wrapped-four-writes"])
-def test_a_record_that_is_read_again_agrees_with_what_earlier_releases_made_of_it(name):
-    records = recording(name).events
-    earlier = mapped(records, SOURCE.map_before_3)
-    events = mapped(records)
-    claims = [
-        [(one.job, one.root, one.phase, one.word, one.revision) for one in found if one.reason != "QUERY_FAILED"]
-        for found in (earlier, events)
-    ]
-    assert claims[0] == claims[1]
-    assert len(earlier) == len(records)
-    assert not any(state.conflict for state in reduce_events(earlier + events).values())
 
 
 def test_the_application_and_its_queries_are_children_of_the_launcher():

@@ -2,7 +2,7 @@
 
 The DAG run is reset together with its tasks, as in Airflow's own UI. That gives it a new ID in OpenLineage, which is
 the only sign that a task's first try replaces its state `upstream_failed`. The source computes the first ID from the
-new one, so the same job continues with another attempt. Below fold version 3, the new ID would count as another job.
+new one, so the same job continues with another attempt.
 There, only the tasks are cleared, and then the run is queued.
 
 The DAG run of a job is derived from the job key, because OpenLineage's run IDs start with the run's date.
@@ -187,7 +187,7 @@ def _own_dags(means: ExecutionContext) -> list[str]:
 def _missed_slot(means: ExecutionContext) -> datetime | None:
     """Return the scheduled time if the job is a placeholder for a missed run, or None.
 
-    The time is parsed from the job key, which contains it under every fold version.
+    The time is parsed from the job key.
     """
     if means.values["instance"] == "expected":
         with suppress(ValueError):

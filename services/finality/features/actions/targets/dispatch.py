@@ -78,7 +78,7 @@ def carry_out(action: Action, means: ExecutionContext, owners: NamespaceOwners |
     """Execute an action. Raises `Away` if the target is unreachable, in which case a retry can help."""
     target = action.target
     if missing := missing_names(action.texts, means.values):
-        reason = f"the job has no value for ${{{missing[0]}}}; its source must report one, under fold version 3"
+        reason = f"the job has no value for ${{{missing[0]}}}; its source must report one"
         return Result(False, "", reason)
     try:
         check_values(action, means.values, owners or NamespaceOwners())

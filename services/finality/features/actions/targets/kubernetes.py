@@ -57,7 +57,7 @@ def kubernetes(target: Kubernetes, means: ExecutionContext) -> str:
             earlier.object_with("Kubernetes", "metadata")
             return f"{means.mark} was created before"
     if means.values["kind"] != "job" or not means.order.name:
-        raise Refused("copy needs a Kubernetes Job with its name, under fold version 3; select kind: job")
+        raise Refused("copy needs a Kubernetes Job with its name; select kind: job")
     original = http.ask("GET", f"{jobs}/{means.part('${name}')}", headers)
     return _write(http, "POST", jobs, headers, _new_job(_copy_of(original, means), means))
 

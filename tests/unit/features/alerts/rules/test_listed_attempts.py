@@ -8,7 +8,6 @@ import pytest
 from finality.core.hashing import encode
 from finality.features.alerts.run_description import unmet_of
 from finality.features.alerts.time_format import written
-from finality.features.alerts.version_4_attempts.corrections import may_hide_result, uncertified_failure
 from finality.features.causes.critical_path_graph import life_of
 from finality.index.redaction import REDACTED, hide_entry
 from finality.index.waiting_reasons import waits_for
@@ -46,7 +45,7 @@ def test_the_validator_adds_nothing_to_an_overtaken_failure(watched, order):
     assert alerts_status_and_report(site) == (["VIOLATED"], "failing", ["missed"])
     assert "failed: disk full" in site.bodies[0]["data"]["summary"]
     assert [json.loads(value) for _, kind, value in site.log if kind == b"event"] == [reports[at] for at in order]
-    assert (may_hide_result(run), uncertified_failure(run), run.overdue_ns) == (False, None, 0)
+    assert run.overdue_ns == 0
 
 
 def test_a_newer_error_is_not_hidden_by_an_overtaken_one(watched):

@@ -1,7 +1,6 @@
-"""Encodes the result of an earlier attempt as metrics of its run, and decodes it from the run's entries (ADR 63).
+"""Decodes the result of an earlier attempt from the metrics that the validator of releases 1.0 to 1.3 added to a run.
 
-The value of a metric is a number, so the texts are part of the names. The state machine amends an outcome for a new
-name but not for a new value, so each name also has a version. The highest version counts.
+A result can have been corrected, so each name has a version. The highest version counts.
 """
 
 from __future__ import annotations
@@ -18,8 +17,6 @@ _PREFIX = "finality.attempt."
 _NO_MISS = "OK"
 _CAUSES = "|".join((*MISS_CAUSES, _NO_MISS))
 _RESULT = re.compile(rf"finality\.attempt\.([0-9]{{1,7}})\.v([0-9]{{1,9}})\.({'|'.join(sorted(ENDED))})\.({_CAUSES})")
-_MAX_NAME = 128  # Entries omit metrics with longer names.
-_MAX_UNMET = 3
 
 
 class AttemptResult(NamedTuple):
@@ -35,17 +32,6 @@ class AttemptResult(NamedTuple):
     time_ns: int
     unmet: dict[str, str]
     has_message: bool = False
-
-
-def encode_result(result: AttemptResult, version: int) -> dict[str, str]:
-    """Return the metrics that describe a result."""
-    prefix = f"{_PREFIX}{result.attempt}.v{version}."
-    metrics = {f"{prefix}{result.phase}.{result.cause or _NO_MISS}": str(max(result.time_ns, 0) // 10**6)}
-    for item in sorted(result.unmet, key=lambda item: (item != "phase", item))[:_MAX_UNMET]:
-        metrics[f"{prefix}unmet.{item}={result.unmet[item]}"[:_MAX_NAME]] = "1"
-    if result.has_message:
-        metrics[f"{prefix}message"] = "1"
-    return metrics
 
 
 def decode_result(metrics: Mapping[str, str]) -> tuple[AttemptResult | None, int]:
@@ -72,11 +58,6 @@ def decode_result(metrics: Mapping[str, str]) -> tuple[AttemptResult | None, int
 def failed_at(metrics: Mapping[str, str]) -> int:
     """Return the metric `FAILED_AT` in ns, or 0 if the run does not have it."""
     return _ns(metrics.get(FAILED_AT, ""))
-
-
-def is_attempt_metric(name: str) -> bool:
-    """Whether the validator writes this metric to describe an earlier attempt."""
-    return name == FAILED_AT or name.startswith(_PREFIX)
 
 
 def _ns(milliseconds: str) -> int:

@@ -2,6 +2,9 @@
 
 A certified entry describes only the latest attempt. The index therefore keeps the last result before it, and applies
 two rules. Only a success clears a failure. An outcome remains valid until a further attempt succeeds or misses.
+
+A run that was being retried when its site left fold version 4 gets an `attempt_history`. That lacks the attempts from
+before the retry, because the state machine had not kept them. The same rules then apply.
 """
 
 from __future__ import annotations
@@ -28,12 +31,18 @@ _RESULT_FIELDS = ("outcome", "phase", "reason", "start", "end", "delta", "actual
 _CANCELLED = 0
 _FAILED = 1
 _DECIDED = 2
+_LISTED_ATTEMPTS = 10  # A history of this length may omit attempts that the state machine has judged.
+
+
+def relies_on_history(run: StoredRun) -> bool:
+    """Whether an entry's `attempt_history` covers every attempt whose result can count."""
+    return bool(run.attempt_history) and not _is_unlisted(run, run.earlier)
 
 
 def is_reopened(run: StoredRun) -> bool:
     """Whether an entry amends an outcome because the job is open again. Its outcome is then not a result."""
     is_open_amendment = run.kind == "amendment" and run.phase not in ENDED and "CONFLICT" not in run.marks
-    return is_open_amendment and not run.attempt_history and run.outcome in ("UNPROVEN", "EXPIRED")
+    return is_open_amendment and not relies_on_history(run) and run.outcome in ("UNPROVEN", "EXPIRED")
 
 
 def inherit_result(run: StoredRun, earlier: StoredRun) -> bool:
@@ -53,6 +62,20 @@ def inherit_result(run: StoredRun, earlier: StoredRun) -> bool:
         run.earlier = found
         return before != (run.earlier, run.earlier_message)
     if result is None or (run.earlier is not None and _weight(run.earlier) >= _weight(result)):
+        return False
+    run.earlier = result
+    run.earlier_message = message
+    return True
+
+
+def inherit_unlisted_result(run: StoredRun, earlier: StoredRun) -> bool:
+    """Like `inherit_result`, for a run with an `attempt_history`. Only an attempt that this lacks can count."""
+    if run.attempt_history[0].number <= 1:
+        return False
+    result, message = _latest_result(earlier)
+    if result is None or not _is_unlisted(run, result) or _lists_result(run) or run.reuses_key_of(earlier):
+        return False
+    if run.earlier is not None and _weight(run.earlier) >= _weight(result):
         return False
     run.earlier = result
     run.earlier_message = message
@@ -80,7 +103,7 @@ def inherit_own_miss(run: StoredRun, earlier: StoredRun) -> bool:
 def apply_earlier_result(run: StoredRun) -> None:
     """Update a run's fields from its inherited result, where that result counts. The call is idempotent."""
     earlier = run.earlier
-    if earlier is None or run.carried_miss is not None or run.attempt_history:
+    if earlier is None or run.carried_miss is not None or relies_on_history(run):
         return
     is_later = _is_later_attempt(run, earlier)
     if not (earlier.outcome or earlier.end) and 0 < (end := failed_at(run.metrics)) < earlier.missed_ns:
@@ -132,6 +155,20 @@ def overdue_time(run: StoredRun, contract: Contract | None, certified_ns: int) -
     is_rerun = len(run.reruns) > earlier.reruns or (started or run.time_ns) >= requested - _SKEW
     waits = [row.expires for row in contract.compensations if row.on == earlier.cause]
     return requested + max(waits) if is_rerun and waits else 0
+
+
+def _is_unlisted(run: StoredRun, result: EarlierResult | None) -> bool:
+    """Whether a result belongs to an attempt that the state machine no longer knew when it began the history."""
+    history = run.attempt_history
+    return result is not None and 0 < len(history) < _LISTED_ATTEMPTS and result.ended_attempt < history[0].number
+
+
+def _lists_result(run: StoredRun) -> bool:
+    """Whether a listed attempt decides the run with a success or a miss."""
+    deciding = run.deciding_attempt
+    if deciding is None:
+        return False
+    return bool(deciding.missed) or (deciding.phase in ENDED and deciding.result != "CANCELLED")
 
 
 def _weight(result: EarlierResult) -> int:
