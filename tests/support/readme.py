@@ -14,7 +14,7 @@ DEMO_PAGE = (ROOT / "docs/DEMO.md").read_text("utf-8")
 (CONTRACT,) = re.findall(r"^```yaml\n(.*?)^```$", README, re.M | re.S)
 (CRONTAB,) = re.findall(r"^```crontab\n(.*?)\n```$", README, re.M | re.S)
 (CONSUMER,) = re.findall(r"^```python\n(.*?)^```$", README, re.M | re.S)
-(SERVE,) = re.findall(r"Run `(\S+ serve --local)`", README)
+(SERVE,) = re.findall(r"run `(\S+ serve --local)`", README)
 _FENCE = re.compile(r"^```(\w+)\n(.*?)^```$", re.M | re.S)
 
 
@@ -46,14 +46,15 @@ def block_with(words: str) -> Block:
 
 
 def cron_command(folder: Path, url: str, saved: str = "docs") -> str:
-    """The README's cron job for a clone in `folder` and an API at `url`. It makes a backup of the folder `saved`."""
+    """The README's cron job for a site in `folder` and an API at `url`. It makes a backup of the folder `saved`."""
     command = CRONTAB.split(maxsplit=5)[5].replace(" docs ", f" {saved} ")
-    return command.replace("~/finality", str(folder)).replace("http://127.0.0.1:8080", url)
+    return f"cd {folder} && {command}".replace("~/finality-site", str(folder)).replace("http://127.0.0.1:8080", url)
 
 
 def checkout(folder: Path) -> Path:
     """Make the folder look like a clone after `make setup`, so that commands leave no files in the real checkout."""
     for name in (".venv", "deploy", "services", "tests"):
         (folder / name).symlink_to(ROOT / name)
+    (folder / "venv").symlink_to(ROOT / ".venv")  # The folder also stands for the one that `make install` creates.
     shutil.copytree(ROOT / "docs", folder / "docs")  # The README's backup would hold only the link.
     return folder

@@ -335,7 +335,7 @@ def _use_running_server(target: Target, receiver: str) -> str:
                 "Correct that, and test again when 'finality site status' no longer shows RELOAD_FAILED"
             )
         )
-    is_through_server = target.has_token or _is_open(server.url)
+    is_through_server = target.has_token or _is_open(server.url, server.owner_token)
     if is_through_server:
         target.api = server.url
         used = f"the settings in {server.config}" if server.config else "no configuration file"
@@ -353,10 +353,10 @@ def _is_receiver(target: Target, name: str) -> bool:
     return any(row.name == name for row in target.client.receivers().receivers)
 
 
-def _is_open(url: str) -> bool:
-    """Whether the API answers a caller who has no token."""
+def _is_open(url: str, owner_token: str) -> bool:
+    """Whether the API answers its owner, which it does until the first token exists."""
     try:
-        Finality(url).receivers()
+        Finality(url, token=owner_token).receivers()
     except (Refused, Unavailable):
         return False
     return True

@@ -75,7 +75,7 @@ def restore(
         bool, typer.Option("--old-site-stopped", help="Confirm that the old site will not run again, without a prompt.")
     ] = False,
 ) -> None:
-    """Restore a backup into the current folder, for 'finality serve --local --private'.
+    """Restore a backup into the current folder, for 'finality serve --local'.
 
     Actions stay paused afterwards. If the command is interrupted, run it again.
 
@@ -103,7 +103,7 @@ def restore(
     _restore_settings(config, archived_settings(store))
     with ended_by_signals("stopped; run the command again"), ExitStack() as running:
         stop_stack(draft / NAME, delete=True)
-        stack = running.enter_context(local_stack(draft, note, is_private=True))
+        stack, _ = running.enter_context(local_stack(draft, note))
         if archived_output_default(store):
             LOCAL_OUTPUT.mkdir(0o700, parents=True, exist_ok=True)
         context = local_context(str(config), stack.context_path.read_text("utf-8"))
@@ -114,7 +114,7 @@ def restore(
     _name_other_files(context, "copy these files from the old machine")
     if location := context.run_output.location:
         note(plain(f"the site keeps the output of new runs in {location}; a backup lacks the output of earlier runs"))
-    note("restored; start the site with 'finality serve --local --private', or with its systemd unit")
+    note("restored; start the site with 'finality serve --local', or with its systemd unit")
     note("its API requires a token, and its actions are paused until you run 'finality actions resume'")
 
 

@@ -130,6 +130,11 @@ def down(
     if not home.is_dir():
         note(f"no stack {name!r} in {DIRECTORY}: nothing to stop")
         return
+    if delete and (DIRECTORY / f"{name}.serve.lock").exists():
+        raise UsageError(
+            f"stack {name!r} holds the site of 'finality serve --local', with all its runs and contracts; to remove "
+            f"that site, stop it and delete the folder {DIRECTORY.parent} yourself"
+        )
     count = stop_stack(home, delete)
     note(
         f"stack {name!r}: {counted(count, 'process', 'processes')} stopped"

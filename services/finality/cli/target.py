@@ -22,6 +22,7 @@ from finality.core.errors import FinalityError, UsageError
 from finality.features.scripts.api_endpoint import urls_in
 from finality.formats.text_files import read_text_file
 from finality.settings import CONFIG_VARIABLE, CURRENT
+from finality.settings.local_server import owner_token_for
 
 if TYPE_CHECKING:
     from finality.api.declarations.operation import Operation
@@ -92,7 +93,10 @@ class Target:
         A configured or local site takes precedence over FINALITY_URL, which many hosts set only for `finality exec`.
         """
         url = self.api or ("" if self.has_site else os.environ.get("FINALITY_URL", "").strip())
-        return Finality(*urls_in(url), token=self._token(), on_stale=self._warn_of_stale_data) if url else None
+        if not url:
+            return None
+        token = self._token() or owner_token_for(url)
+        return Finality(*urls_in(url), token=token, on_stale=self._warn_of_stale_data)
 
     @cached_property
     def backend(self) -> DirectBackend:

@@ -20,6 +20,7 @@ from finality.kafka.intake_heartbeat import BEAT_S, IntakeBeat
 from finality.runtime.telemetry.health import publish_work
 
 try:
+    from finality.api.access.connection_owner import can_tell_users
     from finality.api.access.oidc_login_routes import issuer_routes
     from finality.api.access.session_routes import session_routes
     from finality.api.access.token_refresher import repeat
@@ -50,6 +51,7 @@ def build(launch: Launch) -> HttpService:
     with ExitStack() as on_failure:
         on_failure.callback(gate.close)
         outbox = Outbox(clusters, names, shared.active_site().name)
+        outbox.require_storage = launch.require_storage
         backend = FollowingBackend(shared, gate.notes, gate.has_read, partial(past_drills, launch.drills or REPORTS))
         on_failure.callback(backend.close)
         on_failure.callback(backend.stop_work)
@@ -88,7 +90,7 @@ def build(launch: Launch) -> HttpService:
     service.closing.callback(heartbeat.close)
     service.closing.callback(repeat(partial(_beat, heartbeat, outbox), BEAT_S, "intake-beat").set)
     publish_work(outbox.work)
-    launch.announce(service.url)
+    launch.announce(service.url, gate.owner_token if gate.owner_token and not can_tell_users() else "")
     service.monitor = Monitor(shared, "api", SystemClock())
     return service
 

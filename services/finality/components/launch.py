@@ -18,7 +18,8 @@ class Launch(NamedTuple):
     - `listen`: the address to serve, or "" for none.
     - `supervised`: `finality serve` runs the component, so it must wait instead of failing, which would stop the
       others.
-    - `announce`: receives the URL of the dashboard.
+    - `announce`: receives the URL of the dashboard, and the owner's token if the owner needs one.
+    - `require_storage`: raises `DependencyError` if Kafka's acknowledgement does not mean that a report is kept.
     - `start_locked`: serve an external address before the first token exists, and reject every caller until then.
     - `state_dir`: the folder for a reconciler's state files, or None to keep the state in memory.
     - `postpones_fold_switch`: no site switches its fold version automatically while this process runs.
@@ -35,7 +36,8 @@ class Launch(NamedTuple):
     drills: Path | None = None
     traces: Traces | None = None
     supervised: bool = False
-    announce: Callable[[str], None] = lambda url: None
+    announce: Callable[[str, str], None] = lambda url, owner_token: None
+    require_storage: Callable[[], None] = lambda: None
     start_locked: bool = False
     state_dir: Path | None = None
     postpones_fold_switch: bool = False

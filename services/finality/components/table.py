@@ -7,6 +7,7 @@ from pkgutil import resolve_name
 from typing import Any, NamedTuple
 
 from finality.components.launch import Launch
+from finality.index.sqlite_support import require_supported_sqlite
 from finality.runtime.run_loop import Loop
 from finality.settings import Context
 from finality.settings.flattened import has_actions
@@ -47,6 +48,8 @@ class Component(NamedTuple):
     def require_usable(self, context: Context) -> None:
         """Raise `UsageError` for missing packages or unusable settings. This connects to nothing."""
         _load(self.factory)
+        if (self.needs_index or self.factory.startswith("api:")) and not context.index.url:
+            require_supported_sqlite()
         if self.check:
             _load(self.check)(context)
 

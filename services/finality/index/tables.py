@@ -40,6 +40,7 @@ from finality.index.run_merging import decode_run
 from finality.index.search_text import SHARED_TEXTS
 from finality.index.series_members import member_of
 from finality.index.sqlite_file import END, SqliteFile
+from finality.index.sqlite_support import require_supported_sqlite
 from finality.index.verdict_table import add_verdict_table, has_verdict_table
 
 __all__ = [
@@ -177,6 +178,7 @@ def open_tables(path: Path, history: str) -> SqliteFile:
 
     Raises `UsageError` for another program's database, and `DependencyError` if it is damaged or cannot be written.
     """
+    require_supported_sqlite()
     try:
         path.touch(0o600)  # The file is private, because it holds the jobs of all tenants.
     except OSError as error:

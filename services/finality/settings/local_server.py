@@ -28,7 +28,8 @@ class LocalServer(msgspec.Struct, frozen=True):
 
     `config` is the file that it uses, or "", and `is_named` is true if the user named that file. `url` is set once its
     API listens. `problem` explains why the current contents of the folder's file cannot be loaded, or is "".
-    `reload_error` explains why the last reload was rejected or rolled back, or is "".
+    `reload_error` explains why the last reload was rejected or rolled back, or is "". `owner_token` is set if the
+    system cannot tell the API that a caller is the owner.
     """
 
     config: str = ""
@@ -36,6 +37,7 @@ class LocalServer(msgspec.Struct, frozen=True):
     url: str = ""
     problem: str = ""
     reload_error: str = ""
+    owner_token: str = ""
 
 
 class Recorder:
@@ -53,8 +55,8 @@ class Recorder:
         with self._writing:
             self._server = replace(self._server, **fields)
             fresh = _RECORD.with_suffix(".fresh")
+            fresh.touch(0o600)
             fresh.write_bytes(msgspec.json.encode(self._server))
-            fresh.chmod(0o600)
             fresh.replace(_RECORD)
 
 
@@ -78,6 +80,12 @@ def running_server() -> LocalServer | None:
     while (server := _read_record()) is not None and not server.is_named and _is_unread():
         time.sleep(0.1)
     return server
+
+
+def owner_token_for(url: str) -> str:
+    """Return the owner's token if the URL is that of this folder's server and the owner needs one, or else ""."""
+    server = _read_record()
+    return server.owner_token if server is not None and url.rstrip("/") == server.url else ""
 
 
 def await_reload(config: str) -> None:

@@ -51,9 +51,9 @@ class LocalSettings:
         self._record(config=str(FOLDER_FILE) if self._reported == _IN_USE else "", problem=problem)
         return context
 
-    def record_url(self, url: str) -> None:
-        """Record the API's URL for other commands."""
-        self._record(url=url)
+    def record_url(self, url: str, owner_token: str = "") -> None:
+        """Record the API's URL, and any token that the owner needs for it, for other commands."""
+        self._record(url=url, owner_token=owner_token)
 
     def record_reload_error(self, error: str) -> None:
         """Record why the server has not applied its file, or "" once it has."""

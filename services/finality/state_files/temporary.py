@@ -7,7 +7,9 @@ from __future__ import annotations
 
 import os
 import sqlite3
+import sys
 import tempfile
+import weakref
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -42,12 +44,21 @@ def _database(folder: Path | None, columns: str) -> Database:
     return Database("a temporary file of the state", partial(_connect, folder, columns))
 
 
+class _Connection(sqlite3.Connection):
+    """A connection that, unlike its base class, can have weak references."""
+
+
 def _connect(folder: Path | None, columns: str) -> sqlite3.Connection:
     descriptor, path = tempfile.mkstemp(prefix="finality-", suffix=".tmp", dir=folder)
     try:
         os.close(descriptor)
-        connection = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
-    finally:
+        connection = sqlite3.connect(path, isolation_level=None, check_same_thread=False, factory=_Connection)
+    except BaseException:
+        os.unlink(path)
+        raise
+    if sys.platform == "darwin":  # Apple's SQLite rejects a database whose file has lost its name.
+        weakref.finalize(connection, os.unlink, path)
+    else:
         os.unlink(path)
     try:
         connection.executescript(

@@ -79,7 +79,7 @@ def test_make_has_the_targets_that_people_rely_on() -> None:
     makefile = (ROOT / "Makefile").read_text("utf-8")
     wanted = [line.partition("#")[0].split()[1] for line in block_with("make demo").lines if line[:4] == "make"]
     assert wanted == ["demo", "test"]
-    for target in (*wanted, "setup", "lint", "bench", "release-check", "dist", "screenshots"):
+    for target in (*wanted, "setup", "install", "lint", "bench", "release-check", "dist", "screenshots"):
         assert re.search(rf"^{target}:", makefile, re.M), target
 
 

@@ -14,6 +14,7 @@ from functools import lru_cache
 from ipaddress import ip_address
 from urllib.parse import urlsplit
 
+OTHER_USER = "finality-other-user"  # The server adds this header unless its owner has sent the request.
 _PROXY_HEADERS = frozenset({"forwarded", "via", "x-real-ip", "x-client-ip", "true-client-ip", "cf-connecting-ip"})
 _PROXY_PREFIXES = ("x-forwarded-", "x-original-", "x-envoy-")
 
@@ -33,7 +34,7 @@ def is_direct(headers: Mapping[str, str]) -> bool:
     """Whether the request is addressed to this machine and shows no sign of a proxy.
 
     A proxy may add no header of its own, so the server adds `Via` when the connection reveals one
-    (`proxy_detection.py`).
+    (`connection_owner.py`).
     """
     if any(name in _PROXY_HEADERS or name.startswith(_PROXY_PREFIXES) for name in headers):
         return False

@@ -12,7 +12,7 @@ from typing import Any
 
 import uvicorn
 
-from finality.api.access.proxy_detection import MarkProxied
+from finality.api.access.connection_owner import MarkCallers
 from finality.api.http.limits import OPERATIONS
 from finality.api.http.ping_arrival_time import TimedProtocol
 from finality.core.errors import UsageError
@@ -65,7 +65,7 @@ class Server:
         said.setLevel(logging.WARNING)
         self._server = _CalmServer(
             uvicorn.Config(
-                MarkProxied(app),
+                MarkCallers(app),
                 http=TimedProtocol,
                 log_config=None,
                 access_log=False,

@@ -75,6 +75,13 @@ class Admission:
             raise self.unknown(request.headers, job)
         return sender
 
+    def agent(self, request: Request[Any, Any, Any]) -> Principal:
+        """Like `sender`, but a caller without a token must be the owner, because the response describes jobs."""
+        sender = self.sender(request)
+        if not sender.is_verified and self._gate.principal(request.headers, {}) is None:
+            raise self.unknown(request.headers)
+        return sender
+
     def ping_sender(self, request: Request[Any, Any, Any], key: str, job: str) -> Principal:
         """Return a ping's authenticated sender, or raise 401 or 403.
 

@@ -62,6 +62,7 @@ class Outbox:
     """Sends records to the active site.
 
     `sites` has each cluster's client settings. `leader` returns the active site, or "" while that is unknown.
+    `require_storage` may raise `DependencyError` to refuse a report that Kafka has acknowledged, or would acknowledge.
     """
 
     def __init__(
@@ -71,6 +72,7 @@ class Outbox:
         self._names = names
         self._leader = leader
         self._limit_s = limit_s
+        self.require_storage: Callable[[], None] = lambda: None
         self._lines: dict[tuple[str, str], _Line] = {}
         self._refusals: dict[str, tuple[float, str]] = {}  # by topic: when and why its latest request failed
         self._stored_at = -inf
@@ -100,7 +102,9 @@ class Outbox:
         topic = self._names.raw(source)
         with own_faults():
             try:
+                self.require_storage()
                 await self._store(topic, records)
+                self.require_storage()
             except FinalityError as error:
                 self._refusals[topic] = (monotonic(), str(error))
                 raise

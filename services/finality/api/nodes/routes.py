@@ -100,7 +100,7 @@ def agent_routes(backend: ServedBackend, admission: Admission, by_root: Collecti
     )
     async def report_node(request: _Ask) -> list[JobAnswer]:
         """Used by `finality agent`. It returns the key and the rules of each job, and never creates one."""
-        sender = admission.sender(request)
+        sender = admission.agent(request)
         try:
             report = msgspec.json.decode(await request.body(), type=AgentReport)
         except (msgspec.DecodeError, UnicodeError, RecursionError) as error:

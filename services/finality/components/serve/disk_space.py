@@ -17,7 +17,7 @@ _MARGIN = 1.1  # The warning ends only at this multiple of its limit, so that it
 
 def check_disk(folder: Path, failures: Failures) -> None:
     """Open or end the system alerts about the free space on the disk of `folder`."""
-    with suppress(OSError):  # Kafka reports a folder that has disappeared.
+    with suppress(OSError):  # The next check reports a folder that has disappeared.
         usage = shutil.disk_usage(folder)
         limit = min(usage.total * _LOW_SHARE, _LOW_BYTES)
         subject = str(folder)

@@ -10,12 +10,13 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO
 
-from finality.components.serve.disk_space import check_disk
+from finality.components.serve.site_folder import SiteFolder
 from finality.core.errors import DependencyError, ResourceUnavailable, UsageError
 from finality.lab.stack import Stack, stop_stack
 from finality.lab.stack.cleanup_guard import Guard
-from finality.lab.stack.credentials import create_password, password_of
+from finality.lab.stack.credentials import create_password
 from finality.lab.stack.restarts import restarting
+from finality.lab.stack.server_process import ServerProcess
 from finality.lab.stack.stack_folder import set_current
 from finality.runtime.failure_alerts import FAILURES
 from finality.runtime.service_log import SERVICE_LOG
@@ -39,12 +40,12 @@ _BROKER = {
 
 @contextmanager
 def local_stack(
-    directory: Path, progress: Callable[[str], None], *, is_private: bool = False, port: int | None = None
-) -> Iterator[Stack]:
+    directory: Path, progress: Callable[[str], None], *, port: int | None = None
+) -> Iterator[tuple[Stack, SiteFolder]]:
     """Keep the stack in `directory` running until the end. If this process is killed, a guard process stops it.
 
-    With `is_private`, the servers require a password from now on, and only the owner can enter the parent of
-    `directory`, which also holds the job index. `port` is the first of the servers' four ports.
+    The servers require a password, and only the owner can enter the parent of `directory`, which also holds the job
+    index. `port` is the first of the servers' four ports.
     """
     home = directory.absolute() / NAME
     draft = directory.with_name(DRAFT)
@@ -56,20 +57,25 @@ def local_stack(
                 "'finality serve --local' is already running in this folder; stop it or use another folder"
             )
         _await_cleanup(guarded, progress)
-        if is_private or password_of(home):
-            _make_private(home)
+        _make_private(home)
+        folder = SiteFolder(home)
         guard = Guard(home, keep_data=True, holds=guarded.fileno())
-        watching_disk = repeat(lambda: check_disk(home.parents[1], FAILURES), _DISK_CHECK_S, "disk")
+        watching = repeat(lambda: folder.check(FAILURES), _DISK_CHECK_S, "disk")
+        servers: list[ServerProcess] = []
         try:
             stack = Stack.start(
                 directory, NAME, with_dr=False, port=port, jvm=_JVM, overrides=_BROKER, progress=progress
             )
+            servers = stack.servers
             with restarting(stack, SERVICE_LOG):
-                yield stack
+                yield stack, folder
         finally:
-            watching_disk.set()
+            watching.set()
             progress("stopping the local Kafka and Redis")
-            stop_stack(home, delete=False)
+            if folder.is_present:
+                stop_stack(home, delete=False)
+            for server in servers:  # Without the folder, only this process knows them.
+                server.kill()
             guard.release()
 
 

@@ -33,7 +33,7 @@ def password_of(home: Path) -> str:
     except OSError as error:
         raise UsageError(f"{path} cannot be read: {error.strerror}; run the command as its owner") from None
     if not password.isalnum():
-        raise UsageError(f"{path} is damaged; delete it, and run 'finality serve --local --private' to get a new one")
+        raise UsageError(f"{path} is damaged; delete it, and run 'finality serve --local' to get a new one")
     return password.decode()
 
 

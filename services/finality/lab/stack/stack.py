@@ -17,7 +17,6 @@ from types import TracebackType
 from finality.core.errors import UsageError
 from finality.lab.stack.broker import SMALL_JVM, Broker, KafkaProgram
 from finality.lab.stack.cleanup_guard import Guard
-from finality.lab.stack.credentials import password_of
 from finality.lab.stack.install.jars import JarCache, cache_folders, local_repository
 from finality.lab.stack.install.java import find_java
 from finality.lab.stack.install.lock import load_lock
@@ -170,11 +169,6 @@ class Stack:
         return self.redis_urls[SITES[0]]
 
     @property
-    def is_private(self) -> bool:
-        """Whether the servers require a password."""
-        return bool(password_of(self.home))
-
-    @property
     def context_path(self) -> Path:
         """The configuration file, for `--config`."""
         return self.home / "context.toml"
@@ -192,6 +186,11 @@ class Stack:
         """The brokers of all sites."""
         return [broker for cluster in self._clusters.values() for broker in cluster.brokers]
 
+    @property
+    def servers(self) -> list[ServerProcess]:
+        """All brokers, and the Redis if the stack has its own."""
+        return [*self.every_broker, *([self.redis] if self.redis else [])]
+
     def stop_all(self, gently: bool = True) -> None:
         """Stop every process, and keep the data and logs. Without `gently`, the processes get SIGKILL."""
         stop_stack(self.home, delete=False, gently=gently)
@@ -204,8 +203,7 @@ class Stack:
 
     def heal(self, deadline_s: float = 60.0) -> None:
         """Resume paused servers, start dead ones, and wait until every broker knows its whole cluster again."""
-        servers: list[ServerProcess] = [*self.every_broker, *([self.redis] if self.redis else [])]
-        for server in servers:
+        for server in self.servers:
             server.resume()
         for broker in self.every_broker:
             if broker.pid is None:

@@ -17,7 +17,7 @@ import msgspec
 
 from finality.core.errors import DependencyError, UsageError
 from finality.core.plurals import counted
-from finality.lab.stack.broker import Broker
+from finality.lab.stack.broker import Broker, require_no_topics
 from finality.lab.stack.credentials import password_of
 from finality.lab.stack.install.jars import JarCache
 from finality.lab.stack.install.lock import KAFKA
@@ -90,6 +90,8 @@ class Startup:
         elif old is None and running:
             end_all(self._home, gently=False)
             running = []
+        for data in self._home.glob("data/*") if old is None else ():
+            require_no_topics(data)
         self._fresh = old is None
         self._kept = frozenset(process.name for process in running)
         self._plan = self._new() if old is None else self._again(old, bool(running))

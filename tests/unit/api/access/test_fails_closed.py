@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import socket
 import sys
 from collections.abc import Iterator
@@ -12,8 +13,9 @@ from typing import Any
 import pytest
 from litestar import Litestar
 
-from finality.api.access import access_of, build_authenticator, proxy_detection
+from finality.api.access import access_of, build_authenticator, connection_owner
 from finality.api.access.authenticator import Gate
+from finality.api.access.origins import OTHER_USER
 from finality.api.access.session_routes import session_routes
 from finality.api.access.token_refresher import TokenRefresher
 from finality.api.access.tokens import TOKEN
@@ -113,8 +115,8 @@ class Served:
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.case = GateCase(is_local=True)
-        self.user: int | None = None
-        monkeypatch.setattr(serve, "MarkProxied", lambda app: proxy_detection.MarkProxied(app, lambda *_: self.user))
+        self.user: int | None = os.geteuid()
+        monkeypatch.setattr(serve, "MarkCallers", lambda app: connection_owner.MarkCallers(app, lambda *_: self.user))
         app = Litestar([session_routes(self.case.gate)], exception_handlers=HANDLERS, logging_config=None)
         self.server = serve.Server(app, Address("127.0.0.1", 0))
 
@@ -137,11 +139,7 @@ def served(monkeypatch: pytest.MonkeyPatch) -> Iterator[Served]:
 def test_a_proxy_without_forwarding_headers_gets_no_anonymous_access_and_secure_cookies(served: Served) -> None:
     assert served.ask("1.1").startswith("http/1.1 200")
     assert served.ask("1.0").startswith("http/1.1 401")
-    served.user = WWW_DATA
-    assert served.ask("1.1").startswith("http/1.1 401")
     token = served.case.add("reader").text
-    assert served.ask("1.1", token).count("; secure") == 2
-    served.user = 1000
     assert served.ask("1.0", token).count("; secure") == 2
     browser = "Origin: https://finality.example.com\r\nSec-Fetch-Site: same-origin\r\n"
     assert served.ask("1.1", token, browser).count("; secure") == 2
@@ -150,27 +148,60 @@ def test_a_proxy_without_forwarding_headers_gets_no_anonymous_access_and_secure_
     assert direct.count("; secure") == 0
 
 
+@pytest.mark.parametrize("user", [WWW_DATA, 4321, None])
+def test_only_the_owner_and_root_read_without_a_token(served: Served, user: int | None) -> None:
+    served.user = 0
+    assert served.ask("1.1").startswith("http/1.1 200")
+    served.user = user
+    assert served.ask("1.1").startswith("http/1.1 401")
+    assert served.ask("1.1", more="Authorization: Bearer\r\n").startswith("http/1.1 401")
+
+
+def test_another_user_may_only_send_events() -> None:
+    gate = GateCase(is_local=True).gate
+    other = {**LOCAL, OTHER_USER: "1"}
+    assert gate.sender(other) == EVERYBODY
+    assert gate.principal(other, {}) is None
+    assert gate.latest_expiry(other, {}) is None
+    assert "only the user who runs Finality" in gate.advice
+
+
+def test_the_owners_token_signs_in_where_the_caller_is_unknown_until_the_first_token(served: Served) -> None:
+    served.user = None
+    token = served.case.gate.owner_token
+    (cookie,) = re.findall(r"set-cookie: (finality_session=\w+)", served.ask("1.1", token))
+    credentials = (f"Cookie: {cookie}\r\n", f"Authorization: Bearer {token}\r\n")
+    assert [served.ask("1.1", more=line)[:12] for line in credentials] == ["http/1.1 200"] * 2
+    assert served.ask("1.1", token[:-1] + "x").startswith("http/1.1 401")
+    served.case.add("reader")
+    assert [served.ask("1.1", more=line)[:12] for line in credentials] == ["http/1.1 401"] * 2
+    assert served.ask("1.1", token).startswith("http/1.1 401")
+    assert served.case.gate.owner_token == ""
+
+
 def test_one_socket_is_looked_up_without_the_table_and_with_its_result(monkeypatch: pytest.MonkeyPatch) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server, socket.create_connection(server.getsockname()) as client:
         ends = client.getsockname(), server.getsockname()
-        listed = proxy_detection.owner_of(ends[0][1], ends[1][1])
-        assert proxy_detection.look_up(ends[1], ends[1]) is None, "a listener is not a connection"
-        if (found := proxy_detection.look_up(*ends)) is not None:
+        listed = connection_owner.owner_of(*ends)
+        assert connection_owner.look_up(ends[1], ends[1]) is None, "a listener is not a connection"
+        if (found := connection_owner.look_up(*ends)) is not None:
             assert found.inode == os.fstat(client.fileno()).st_ino
-            monkeypatch.setattr(proxy_detection, "_TABLES", ())
-        assert proxy_detection.owner_at(*ends) == listed
+            monkeypatch.setattr(connection_owner, "_TABLES", ())
+        assert connection_owner.owner_at(*ends) == listed
         client.close()
-        assert proxy_detection.is_service_account(proxy_detection.owner_at(*ends)) == (sys.platform == "linux")
+        assert connection_owner.owner_at(*ends) is None
 
 
 def test_the_table_is_read_where_one_socket_cannot_be_looked_up(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(proxy_detection, "look_up", lambda *_: None)
-    monkeypatch.setattr(proxy_detection, "owner_of", lambda *ports: WWW_DATA if ports == (1, 2) else None)
-    assert proxy_detection.owner_at(("127.0.0.1", 1), ("127.0.0.1", 2)) == WWW_DATA
+    monkeypatch.setattr(connection_owner, "look_up", lambda *_: None)
+    monkeypatch.setattr(connection_owner, "owner_of", lambda *ends: WWW_DATA)
+    assert connection_owner.owner_at(("127.0.0.1", 1), ("127.0.0.1", 2)) == WWW_DATA
 
 
-def test_the_owner_of_a_loopback_connection_is_found_on_linux() -> None:
+def test_the_table_tells_connections_apart_by_their_addresses() -> None:
+    """Another user can choose the same client port on another loopback address."""
     with socket.create_server(("127.0.0.1", 0)) as server, socket.create_connection(server.getsockname()) as client:
-        owner = proxy_detection.owner_of(client.getsockname()[1], server.getsockname()[1])
-    assert (owner is not None) == (sys.platform == "linux")
-    assert not proxy_detection.is_service_account(owner)
+        port = client.getsockname()[1]
+        owners = [connection_owner.owner_of((host, port), server.getsockname()) for host in ("127.0.0.1", "127.0.0.2")]
+    assert owners == [os.geteuid() if sys.platform == "linux" else None, None]
+    assert connection_owner.can_tell_users() == (sys.platform == "linux")

@@ -4,6 +4,7 @@ import { ask, Refused } from './api.js'
 import { element } from './elements.js'
 import { prefixed } from './prefix.js'
 
+const LINK = '#token=' // `finality serve` prints such a link where the system cannot tell who is calling.
 const out = document.getElementById('sign-out')
 
 /** Replaces the content with a form that prompts for a token. */
@@ -16,7 +17,8 @@ export function signIn(content) {
     element('p', {}, 'This dashboard requires authentication.'),
     element('input', { type: 'text', autocomplete: 'username', value: 'token', hidden: true }), // for password managers
     element('label', { for: 'token' }, 'Token'), input, said, button,
-    element('p', { class: 'note' }, 'An administrator can create a token with ', element('code', {}, 'finality api token add'), '.'))
+    element('p', { class: 'note' }, 'An administrator can create a token with ', element('code', {}, 'finality api token add'),
+      '. If ', element('code', {}, 'finality serve'), ' has printed a link that signs you in, open that.'))
   form.addEventListener('submit', async (event) => {
     event.preventDefault()
     button.disabled = true
@@ -34,6 +36,11 @@ export function signIn(content) {
   content.replaceChildren(form)
   input.focus()
   offerIssuer(form)
+  if (location.hash.startsWith(LINK)) {
+    input.value = location.hash.slice(LINK.length)
+    history.replaceState(null, '', location.pathname + location.search)
+    form.requestSubmit()
+  }
 }
 
 /** Adds the single sign-on link if an issuer is configured. Signing in returns to this page. */

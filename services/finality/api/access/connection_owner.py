@@ -1,10 +1,10 @@
-"""Recognises a reverse proxy on this machine that adds no forwarding header.
+"""Finds the user at the other end of a loopback connection, and marks the requests that do not come from the owner.
 
-A plain nginx `proxy_pass` replaces `Host` with the upstream's loopback address and adds nothing that names the client.
-Two things still reveal it. By default, most versions speak HTTP/1.0 to the upstream, which no current client does. And
-its workers run under a service account, which Linux reports as the owner of the connection's other end.
+The owner is the user of this process, or root. Linux reports a connection's user through sock_diag(7), which takes a
+hundredth of the time of reading the table of all sockets. Other systems cannot tell, so nobody is the owner there.
 
-That owner is looked up with sock_diag(7), because reading the table of all sockets takes a hundred times as long.
+A plain nginx `proxy_pass` adds nothing that names the client. By default, most versions speak HTTP/1.0 to the upstream,
+which no current client does, so that marks a request as proxied.
 """
 
 from __future__ import annotations
@@ -14,15 +14,16 @@ import socket
 import struct
 import sys
 from collections.abc import Callable
+from ipaddress import ip_address
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from finality.api.access.origins import is_direct
+from finality.api.access.origins import OTHER_USER
 
-VIA = "1.1 unidentified-proxy"
+_PROXIED = (b"via", b"1.0 unidentified-proxy")
+_NOT_OWNER = (OTHER_USER.encode(), b"1")
 _TABLES = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
-_FIRST_PERSON = 1_000  # UID_MIN of login.defs
-_NOBODY = range(60_001, 65_536)  # `nobody`, and the dynamic users of systemd
+_MAPPED = "0" * 16 + "FFFF0000"  # This precedes the IPv4 addresses of an IPv6 socket.
 _REMEMBERED = 1_000  # The maximum number of cached connections.
 Endpoint = tuple[str, int]
 _NETLINK_SOCK_DIAG = 4
@@ -65,37 +66,45 @@ def look_up(own: Endpoint, peer: Endpoint) -> SocketOwner | None:
 def owner_at(client: Endpoint, server: Endpoint) -> int | None:
     """The user ID that owns the client's end of a loopback connection, or None if the system does not tell."""
     if (found := look_up(client, server)) is None:
-        return owner_of(client[1], server[1])
-    return found.user if found.inode else _NOBODY.start
+        return owner_of(client, server)
+    return found.user if found.inode else None
 
 
-def owner_of(client_port: int, server_port: int) -> int | None:
+def owner_of(client: Endpoint, server: Endpoint) -> int | None:
     """Return the user ID that owns the client's socket according to `/proc/net/tcp`, or None.
 
-    Unlike `look_up`, this also works in sandboxes and with translated addresses.
+    Unlike `look_up`, this also works in sandboxes.
     """
-    client = f":{client_port:04X}"
-    server = f":{server_port:04X}"
+    wanted = [_as_in_table(client), _as_in_table(server)]
     for table in _TABLES:
         try:
             lines = table.read_text("ascii").splitlines()
         except OSError:
             continue
-        for fields in (line.split() for line in lines if client in line):
-            if fields[1].endswith(client) and fields[2].endswith(server):
-                return int(fields[7]) if fields[9] != "0" else _NOBODY.start  # A closed socket has no inode or owner.
+        for fields in (line.replace(_MAPPED, "").split() for line in lines if wanted[0] in line):
+            if fields[1:3] == wanted:
+                return int(fields[7]) if fields[9] != "0" else None  # A closed socket has no inode or owner.
     return None
 
 
-def is_service_account(user: int | None) -> bool:
-    """Whether a user ID belongs to another service, and not to a person, to root or to this process."""
-    return user is not None and user not in (0, os.geteuid()) and (user < _FIRST_PERSON or user in _NOBODY)
+def _as_in_table(end: Endpoint) -> str:
+    packed = ip_address(end[0]).packed
+    return "".join(f"{word:08X}" for word in struct.unpack(f"={len(packed) // 4}I", packed)) + f":{end[1]:04X}"
 
 
-class MarkProxied:
-    """ASGI middleware that adds a `Via` header to requests from a local reverse proxy that adds no forwarding
-    header.
-    """
+def is_owner(user: int | None) -> bool:
+    """Whether a user ID is that of this process or of root."""
+    return user in (0, os.geteuid())
+
+
+def can_tell_users() -> bool:
+    """Whether this system reports the user of a loopback connection."""
+    with socket.create_server(("127.0.0.1", 0)) as server, socket.create_connection(server.getsockname()) as client:
+        return is_owner(owner_at(client.getsockname(), server.getsockname()))
+
+
+class MarkCallers:
+    """ASGI middleware that adds a header to a request from a silent proxy, or from anyone except the owner."""
 
     def __init__(self, app: Any, owner: Callable[[Endpoint, Endpoint], int | None] = owner_at) -> None:
         self._app = app
@@ -103,26 +112,24 @@ class MarkProxied:
         self._known: dict[int, tuple[object, bool]] = {}
 
     async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
-        """Add a `Via` header if the request came through a proxy, and call the wrapped application."""
-        if scope["type"] == "http" and self._is_proxied(scope):
-            scope = {**scope, "headers": [*scope["headers"], (b"via", VIA.encode())]}
+        """Mark the request, and call the wrapped application."""
+        if scope["type"] == "http" and scope["http_version"] == "1.0":
+            scope = {**scope, "headers": [*scope["headers"], _PROXIED]}
+        elif scope["type"] == "http" and not self._is_from_owner(scope):
+            scope = {**scope, "headers": [*scope["headers"], _NOT_OWNER]}
         await self._app(scope, receive, send)
 
-    def _is_proxied(self, scope: Any) -> bool:
-        if scope["http_version"] == "1.0":
-            return True
-        headers = {name.decode("latin-1"): value.decode("latin-1") for name, value in scope["headers"]}
+    def _is_from_owner(self, scope: Any) -> bool:
         client = scope.get("client")
         server = scope.get("server")
-        if not is_direct(headers) or not client or not server:
-            return True
-        tokens = [value.partition(b" ")[2] for name, value in scope["headers"] if name == b"authorization"]
-        if tokens and all(tokens) and not scope["path"].endswith("/session"):
-            return False  # The result would change neither the caller's access nor a cookie.
+        if not client or not server or not ip_address(client[0]).is_loopback:
+            return False
+        if any(name == b"authorization" and value.partition(b" ")[2] for name, value in scope["headers"]):
+            return False  # The token alone decides.
         # A lookup can take milliseconds. The server passes the same address object with each request of a connection,
         # and keeping that object here prevents another one from getting its ID.
         if id(client) not in self._known:
             if len(self._known) >= _REMEMBERED:
                 self._known.clear()
-            self._known[id(client)] = (client, is_service_account(self._owner(client, server)))
+            self._known[id(client)] = (client, is_owner(self._owner(client, server)))
         return self._known[id(client)][1]
