@@ -77,7 +77,8 @@ def test_an_installation_runs_the_quickstart(way, request, tmp_path):
         shell.run(f"unset PYTHONPATH; REPOSITORY=file://localhost{ROOT}")
         shell.run(f"export CARGO_TARGET_DIR={ROOT}/build/cargo")  # It holds the accelerator's compiled dependencies.
         for line in next(block for block in blocks(page) if block.heading == heading).lines:
-            line = line.replace("/opt/finality", str(home)).replace("~/finality-venv", str(home))
+            line = line.replace("/opt/finality", str(home)).replace("~/finality-site", str(home))
+            line = line.replace("make install", f"make install SITE={home}")
             line = line.replace("[api]", "[api,stack]")  # The quickstart needs the local Kafka and Redis.
             assert shell.run(line) == 0, f"{line}\n{shell.output()}"
         assert shell.output().endswith(f"finality {__version__}\naccelerator: in use\n"), shell.output()

@@ -1,7 +1,10 @@
-"""`--private` closes a folder of the last release to other users, and keeps its runs."""
+"""A local site belongs to its owner, also one of the last release, and stops acknowledging once its folder has gone."""
 
+import os
+import shutil
 import socket
 import stat
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -13,12 +16,12 @@ from finality.lab.stack.credentials import client_login, password_of
 from finality.lab.stack.server_process import recorded
 from finality.lab.stack.tcp_ports import choose_ports, is_free
 from serve.local_site import home_of, local_site, sign_in
-from serve.served import request
+from serve.served import OPTIONS, request
 from support.command import finality
 from support.released_source import LAST_RELEASE, unpack_source
+from support.tree import ROOT
 from support.waiting import until
 
-pytestmark = pytest.mark.release
 BEFORE = "acme/canonical/prod/nightly/1"
 AFTER = "acme/canonical/prod/nightly/2"
 # Version 0 of the requests Metadata and DescribeCluster, with a header that has no client ID.
@@ -36,6 +39,7 @@ def four_free_ports():
     return until(lambda: all(map(is_free, range(first := choose_ports(1)[0], first + 4))) and first, "free ports")
 
 
+@pytest.mark.release
 def test_a_folder_of_the_last_release_becomes_private_and_stays_so(tmp_path):
     folder = tmp_path / "site"
     folder.mkdir()
@@ -47,8 +51,7 @@ def test_a_folder_of_the_last_release_becomes_private_and_stays_so(tmp_path):
 
     with local_site(folder, tmp_path, "--local-port", str(first)) as site:
         site.shows(BEFORE, "VIOLATED")
-        assert all(answers_without_login(port, message) for port, message in kafka_requests.items())
-        assert redis.Redis(port=first + 1).ping()
+        assert not any(answers_without_login(port, message) for port, message in kafka_requests.items())
         assert request(f"{site.url}/api/v1/ping/nightly", {})[0] == 200
         until(lambda: site.get("tokens")["anonymous_series"], "the series to be recorded")
 
@@ -72,6 +75,48 @@ def test_a_folder_of_the_last_release_becomes_private_and_stays_so(tmp_path):
         site.shows(AFTER, "SATISFIED")
         assert BEFORE in finality("jobs", "list", folder=folder).out
         assert finality("stack", "status", "--name", "local", folder=folder).code == 0
+
+
+def status_for_another_user(url):
+    """Root asks as another user ID. Any other user cannot, so this gives None."""
+    if os.geteuid():
+        return None
+    words = ["curl", "-q", "-s", "-o", "/dev/null", "-w", "%{http_code}", url]
+    return int(subprocess.run(words, user=4321, capture_output=True, check=True, timeout=60).stdout)
+
+
+def test_a_new_site_is_private_and_refuses_reports_once_its_folder_has_gone(tmp_path):
+    folder = tmp_path / "site"
+    folder.mkdir()
+    with local_site(folder, tmp_path) as site:
+        assert_password_is_hidden(folder)
+        assert site.status("jobs") == 200
+        assert status_for_another_user(f"{site.url}/api/v1/jobs") in (401, None)
+        assert status_for_another_user(f"{site.url}/api/v1/ping/nightly") in (200, None)
+
+        refused = finality("stack", "down", "--name", "local", "--delete", folder=folder)
+        assert refused.code == 2
+        shutil.copy(ROOT / "Makefile", folder)
+        (folder / ".venv").mkdir()
+        assert subprocess.run(["make", "clean"], cwd=folder, capture_output=True, check=False).returncode == 2
+        assert (folder / ".venv").exists()
+        assert request(f"{site.url}/api/v1/ping/nightly", {})[0] == 200
+
+        servers = [server.pid for server in recorded(home_of(folder))]
+        shutil.rmtree(folder / ".finality", ignore_errors=True)  # The site may be creating a file.
+        assert request(f"{site.url}/api/v1/ping/nightly", {})[0] == 503
+        until(lambda: "FOLDER_GONE" in site.process.output, "the system alert")
+    assert len(servers) == 2
+    assert not [pid for pid in servers if Path(f"/proc/{pid}").exists()]
+
+
+def test_a_site_that_has_lost_its_plan_is_not_formatted_again(tmp_path):
+    records = home_of(tmp_path) / "data/primary-1/finality.log-0/00000000000000000000.log"
+    records.parent.mkdir(parents=True)
+    records.write_bytes(b"certified")
+    done = finality("serve", "--local", *OPTIONS, folder=tmp_path)
+    assert "holds topics, but the files that describe them are missing" in done.err
+    assert records.read_bytes() == b"certified"
 
 
 def assert_password_is_hidden(folder):

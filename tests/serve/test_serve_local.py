@@ -30,7 +30,7 @@ def program(tmp_path_factory):
     build = ["pip", "wheel", "--quiet", "--no-deps", "--no-build-isolation", "-w", folder, folder / "source"]
     subprocess.run([sys.executable, "-m", *build], check=True, timeout=300)
     (wheel,) = folder.glob("*.whl")
-    pins = re.findall(r"^\S+==[^\s;]+", (LOCKS / "dev.txt").read_text(), re.M)
+    pins = re.findall(r"^\S+==[^\\]+", (LOCKS / "dev.txt").read_text(), re.M)
     (folder / "pins.txt").write_text("\n".join(pins))
     venv.create(folder / "env", symlinks=True)
     install(folder / "env" / "bin" / "python", *STRICT, "-c", str(folder / "pins.txt"), f"{wheel}[api,stack]")

@@ -76,7 +76,7 @@ def test_documented_example_works_from_a_wheel_in_another_project(stack1: Stack,
     build = [sys.executable, "-m", "pip", "wheel", "--quiet", "--no-deps", "--no-build-isolation", "-w", tmp_path]
     subprocess.run([*build, source], env=clean_variables(), check=True, timeout=300)
     (wheel,) = tmp_path.glob("finality-*.whl")
-    known = re.findall(r"^[\w.-]+==[\w.]+", (ROOT / "deploy" / "locks" / "dev.txt").read_text("utf-8"), re.M)
+    known = re.findall(r"^\S+==[^\\]+", (ROOT / "deploy" / "locks" / "dev.txt").read_text("utf-8"), re.M)
     (tmp_path / "known.txt").write_text("\n".join(known))
     venv.create(tmp_path / "venv", symlinks=True)
     python = tmp_path / "venv" / "bin" / "python"

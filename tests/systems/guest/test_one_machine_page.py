@@ -37,7 +37,7 @@ def shared(tmp_path_factory):
     shutil.copytree(ROOT / "deploy/systemd", clone / "deploy/systemd")
     (clone / "docs").mkdir()
     subprocess.run(CERTIFICATE.split(), cwd=clone, check=True, capture_output=True)
-    pins = re.findall(r"^\S+==[^\s;]+", (LOCKS / "dev.txt").read_text(), re.M)
+    pins = re.findall(r"^\S+==[^\\]+", (LOCKS / "dev.txt").read_text(), re.M)
     (folder / "pins.txt").write_text("\n".join(pins))
     download = [sys.executable, "-m", "pip", "download", "--quiet", "--no-build-isolation", "--python-version=3.11"]
     download += ["--only-binary=:all:", "-c", "pins.txt", "-d", "wheels", f"{clone}[api,stack]", "setuptools"]

@@ -248,7 +248,7 @@ def test_a_restored_site_keeps_output_if_the_old_one_did(site, tmp_path, monkeyp
     def empty_stack(folder, *_, **__):
         (folder / "local").mkdir(parents=True)
         (folder / "local/context.toml").write_text(STACK)
-        yield SimpleNamespace(context_path=folder / "local/context.toml")
+        yield SimpleNamespace(context_path=folder / "local/context.toml"), None
 
     monkeypatch.setattr(backup, "update_archive", lambda *_: SimpleNamespace(gaps=()))
     monkeypatch.setattr(backup, "restore_from", lambda *_: None)

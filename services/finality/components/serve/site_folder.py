@@ -34,9 +34,9 @@ class SiteFolder:
             return False
 
     def require_present(self) -> None:
-        """Raise `DependencyError` if the folder has gone. The message is for senders, so it has no path."""
+        """Raise `DependencyError` if the folder has gone."""
         if not self.is_present:
-            raise DependencyError("the site's folder was deleted or moved, so it cannot store reports; see its log")
+            raise DependencyError(f"{self._top} was deleted or moved, so reports cannot be stored")
 
     def check(self, failures: Failures) -> None:
         """Open or end the system alerts about the folder and its disk."""
