@@ -32,7 +32,7 @@ class History:
             encoded_event(Event(job=JOB, phase="RUNNING", at="5", labels=labels)),
             encoded_event(Event(job=OTHER, phase="SUCCEEDED", at="6")),
         ]
-        self.genesis, self.log = certified_log(self.events, 1, fold_version=3, digest_every=1, settle="0")
+        self.genesis, self.log = certified_log(self.events, 1, digest_every=1, settle="0")
         self.tip = first_tip(self.genesis, decode_genesis(self.genesis), 0)
         view = LogView(self.genesis, 0, HOME)
         self.entries = [entry for record in self.log for entry in view.read(record)]

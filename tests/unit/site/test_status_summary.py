@@ -44,7 +44,7 @@ QUARANTINED = [{"name": "QUARANTINED", "replica": "r2"}]
         (document(), lag(None, 31_000, None), "is 31 s behind", "check its copier"),
         (document(), lag(3, 0, 0), "nothing was replicated yet", "check its copier"),
         (document(), lag(0, 0, 0), "could take over now", ""),
-        (document(fold=1), lag(), "cannot take over before fold version 2", ""),
+        (document(fold=1), lag(), "cannot take over until the upgrade is complete", ""),
         (document(quorum=None), None, "is not part of the installation", "run 'finality site add dr'"),
         (document(unreachable=[f"{ACCESS_DENIED}no"]), None, "cannot be read with these credentials", ""),
     ],

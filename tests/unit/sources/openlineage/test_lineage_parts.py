@@ -19,7 +19,7 @@ from support.records.lineage_samples import lineage_samples, wanted_parts
 
 def mapped(document):
     try:
-        return OpenLineage(SourceSettings())._map(document, is_version_3=True)
+        return OpenLineage(SourceSettings())._map(document)
     except Rejected as refusal:
         return str(refusal)
 
