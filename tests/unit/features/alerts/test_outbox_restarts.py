@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from finality.features.alerts.alert_state import ALERTS, DeliveryState, StoredAlert, ident_of
 from finality.features.alerts.checkpoints import MARKS, Mark, position_of
 from finality.features.alerts.outbox import state_machine
+from finality.features.alerts.outbox.conditions import add_job
 from finality.features.alerts.outbox.miss_records import MISSES
 from support.across_runs.dependent_runs import MINUTE, SECOND, contract
 from support.across_runs.watched_site import DAY, WatchedSite
@@ -95,10 +96,12 @@ def test_an_open_alert_of_an_earlier_release_keeps_its_id_and_is_not_sent_again(
     site = watched(fleet={"selector": {"job": "fleet.*"}})
     monkeypatch.setattr(site.problems, "step", list)
     alert = StoredAlert("default", "fleet", "VIOLATED")
+    alert.open("earlier", site.case.now, 0)
     names = [f"fleet.{number}" for number in range(7)]
     for name in names:
-        alert.add(site.problems.problem("VIOLATED", site.jobs.job(site.run(name, "FAILED").job)), site.case.now, 0)
-    alert = replace(alert, id="earlier", deliveries={"webhook": DeliveryState(True, "taken", 1, 7, site.case.now)})
+        problem = site.problems.problem("VIOLATED", site.jobs.job(site.run(name, "FAILED").job))
+        add_job(alert, problem, site.case.now, 0)
+    alert = replace(alert, deliveries={"webhook": DeliveryState(True, "taken", 1, 7, site.case.now)})
     ALERTS.put(site.case.kept.notes, ident_of("default", "fleet", "VIOLATED"), alert, site.case.wall_ns())
     site.use_receivers()
     for name in names:

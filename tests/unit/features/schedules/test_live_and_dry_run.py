@@ -15,7 +15,7 @@ import pytest
 
 from finality.core.event import Event
 from finality.core.log.accept_input import Home
-from finality.core.log.genesis import Genesis, Parameters, Voters
+from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters
 from finality.core.names import Names
 from finality.core.quorum.replica import Replica
 from finality.core.records import COMMAND, EVENT, GENESIS, KIND, TICK, Record
@@ -49,7 +49,7 @@ class Live:
         self.notes = InMemoryNotes()
         self.contracts = [contract({"selector": {"job": "n"}, **spec})]
         voters = (Voters(1, "primary", ("r1",)),)
-        start = Genesis(1, str(START), "n", Parameters(), 1, "primary", voters, 4)
+        start = Genesis(1, str(START), "n", Parameters(), 1, "primary", voters, FOLD_VERSION)
         data = json.dumps(msgspec.to_builtins(start), sort_keys=True, separators=(",", ":")).encode()
         self.fold = Replica(data, 0, Home(*HOME))
         self.refold = Refold(data, 0, *HOME)

@@ -13,6 +13,7 @@ from finality.api.operations.caller import Caller
 from finality.cli.jobs import _row
 from finality.core.event import ORDER_LABEL
 from finality.core.hashing import encode
+from finality.core.log.genesis import FOLD_VERSION
 from finality.core.records import COMMAND
 from finality.core.results.job_filter import JobFilter
 from finality.features.actions.known_actions import ACTIONS, LOADED, KnownAction, KnownActions
@@ -28,9 +29,13 @@ RERUN = {"compensations": [{"on": "VIOLATED", "action": "again", "budget": 1, "e
 RUN_TIME = {"limits": {"runTime": "10m"}}
 
 
-@pytest.fixture(params=[4, 5])
+@pytest.fixture(params=[4, FOLD_VERSION])
 def fold(request):
     return request.param
+
+
+# Version 4 has no entry for an ending that is reported after its retry, so only today's rules get these cases right.
+todays_rules = pytest.mark.parametrize("fold", [FOLD_VERSION])
 
 
 def attempt(site, run, number=2):
@@ -73,7 +78,7 @@ def test_jobs_show_says_that_a_failure_outlasts_a_cancelled_attempt(watched, fol
     with patch.object(jobs, "_excuse", return_value=None):
         notes = jobs.show_job(Caller(Principal("ci", "reader", None)), backend, run.job).notes
     text = "an earlier attempt failed and no later one has succeeded, so the run is still unsuccessful (VIOLATED)"
-    assert notes == [text] * (is_miss and fold == 4)  # Under version 5, the outcome says so.
+    assert notes == [text] * (is_miss and fold == 4)  # Under today's rules, the outcome says so.
 
 
 @pytest.mark.parametrize("contract", [BY_SERIES, RERUN | BY_SERIES])
@@ -209,7 +214,8 @@ def test_a_rerun_by_hand_that_hangs_is_no_second_miss(watched):
     state = site.parts[0].fold.state
     place = {"epoch": state.control_epoch, "number": state.control_number + 1}
     site.fold(0, COMMAND, encode(place | {"op": "rerun", "job": run.job, "name": "again\nann", "upto": 900}))
-    site.start("db", labels={ORDER_LABEL: state.requests.last(run.job).id})
+    (request,) = [entry for entry in site.parts[0].entries if entry["kind"] == "command"]
+    site.start("db", labels={ORDER_LABEL: request["id"]})
     site.wait(11 * MINUTE)
     assert alerts_status_and_report(site) == ([], "failing", ["missed"])
 
@@ -358,6 +364,7 @@ def report_retry(site, steps):
         "retried cancelled wait wait restart bare",
     ],
 )
+@todays_rules
 def test_a_cancelled_retry_leaves_the_failure_in_any_order_of_reports(watched, steps):
     site = watched(db=BY_SERIES | {"settle": "1m"})
     report_retry(site, steps)
@@ -375,6 +382,7 @@ def test_a_cancelled_retry_leaves_the_failure_in_any_order_of_reports(watched, s
         ({"targetState": {"phase": ["SUCCEEDED", "FAILED"]}}, "retried failed cancelled", "met"),
     ],
 )
+@todays_rules
 def test_a_cancelled_retry_is_no_miss_without_a_failure_that_breaks_the_contract(watched, terms, steps, category):
     site = watched(db=BY_SERIES | terms)
     report_retry(site, steps)
@@ -383,6 +391,7 @@ def test_a_cancelled_retry_is_no_miss_without_a_failure_that_breaks_the_contract
 
 @pytest.mark.parametrize("steps", ["failed retried cancelled", "retried failed cancelled"])
 @pytest.mark.parametrize(("phase", "sent"), [("FAILED", ["VIOLATED"]), ("CANCELLED", []), ("SUCCEEDED", [])])
+@todays_rules
 def test_an_attempt_after_a_cancelled_retry_counts_only_when_it_ends(watched, steps, phase, sent):
     site = watched(db=BY_SERIES | {"settle": "1m"})
     run = report_retry(site, steps)
@@ -397,6 +406,7 @@ def test_an_attempt_after_a_cancelled_retry_counts_only_when_it_ends(watched, st
 
 
 @pytest.mark.parametrize("order", [(0, 1, 2), (1, 0, 2), (1, 2, 0)])
+@todays_rules
 def test_attempts_need_no_numbers_to_leave_the_failure(watched, order):
     site = watched(db=BY_SERIES | {"settle": "1m"})
     job = site.start("db")["job"]
@@ -415,6 +425,7 @@ def test_attempts_need_no_numbers_to_leave_the_failure(watched, order):
     assert "failed: disk full" in site.bodies[0]["data"]["summary"]
 
 
+@todays_rules
 def test_a_cancelled_retry_in_a_slot_shows_the_error_that_was_reported_late(watched):
     site = watched(db=BY_SERIES | {"settle": "1m", "expect": {"cron": "0 2 * * *"}})
     site.wait(2 * HOUR)

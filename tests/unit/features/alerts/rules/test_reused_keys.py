@@ -1,5 +1,6 @@
 """A key that the state machine has forgotten stands for a new run when it is used again."""
 
+from finality.core.jobs.ageing.eviction import evict_old_jobs
 from support.across_runs.dependent_runs import MINUTE
 from support.across_runs.watched_site import DAY
 
@@ -14,7 +15,7 @@ def test_a_new_run_is_not_taken_for_the_recovered_miss_that_had_its_key(watched)
     assert site.sent() == ["recovered"]
     site.wait(2 * DAY)
     site.wait(2 * DAY)
-    state.forget()
+    evict_old_jobs(state)
     new = site.end({"job": old.job, "series": "db", "start": str(site.time - MINUTE)}, "FAILED")
     assert new.kind == "outcome"
     assert site.sent() == ["VIOLATED"]
