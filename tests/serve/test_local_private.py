@@ -105,7 +105,7 @@ def test_a_new_site_is_private_and_refuses_reports_once_its_folder_has_gone(tmp_
         servers = [server.pid for server in recorded(home_of(folder))]
         shutil.rmtree(folder / ".finality", ignore_errors=True)  # The site may be creating a file.
         assert request(f"{site.url}/api/v1/ping/nightly", {})[0] == 503
-        until(lambda: "FOLDER_GONE" in site.process.output, "the system alert")
+        assert "finality restore" in site.logs("folder_gone")["message"]
     assert len(servers) == 2
     assert not [pid for pid in servers if Path(f"/proc/{pid}").exists()]
 
