@@ -76,19 +76,19 @@ spec:
                     maxProperties: 16
                     default: {}
                   series:
-                    description: Pattern for the job's series, written like the one for its name. Needs fold version 3.
+                    description: Pattern for the job's series, written like the one for its name.
                     type: string
                     maxLength: 256
                     minLength: 1
                   instance:
-                    description: The exact instance in the job's key. Needs fold version 4.
+                    description: The exact instance in the job's key.
                     type: string
                     maxLength: 256
                     minLength: 1
                 default:
                   labels: {}
               targetState:
-                description: The required terminal state. A list of acceptable phases needs fold version 4.
+                description: The required terminal state.
                 type: object
                 properties:
                   phase:
@@ -97,11 +97,7 @@ spec:
                   metrics:
                     type: object
                     additionalProperties:
-                      description: A comparator, a number and an optional unit, such as '>= 1200 req/s'. Metrics are read
-                        in the base unit (s, B, req/s, %).
-                      type: string
-                      maxLength: 80
-                      pattern: ^ *(<|<=|>|>=|==|!=|≤|≥|≠) *-?[0-9]+(\.[0-9]+)? *(%|req/s|B|KiB|MiB|GiB|ms|s|m|h|d)? *$
+                      x-kubernetes-preserve-unknown-fields: true
                     maxProperties: 32
                     default: {}
                 default:
@@ -231,13 +227,13 @@ spec:
                     type: string
                     pattern: ^([01][0-9]|2[0-3]):[0-5][0-9]$
                   per:
-                    description: Whether any selected run fills a slot, or each series must fill it. Needs fold version 4.
+                    description: Whether any selected run fills a slot, or each series must fill it.
                     enum:
                     - contract
                     - series
                     type: string
                   reports:
-                    description: Use end if the runs report only their endings. Needs fold version 4.
+                    description: Use end if the runs report only their endings.
                     enum:
                     - end
                     - start
@@ -452,7 +448,7 @@ spec:
                 maxItems: 16
                 default: []
               alerts:
-                description: When and where job alerts are sent. These rules never change an outcome. Needs fold version 3.
+                description: When and where job alerts are sent. These rules never change an outcome.
                 type: object
                 properties:
                   groupBy:
@@ -507,8 +503,7 @@ spec:
               relative:
                 type: object
                 additionalProperties:
-                  description: Bounds on a run's value, as multiples of a baseline from the series' earlier runs. Needs fold
-                    version 3.
+                  description: Bounds on a run's value, as multiples of a baseline from the series' earlier runs.
                   type: object
                   properties:
                     atMost:
@@ -535,8 +530,7 @@ spec:
               after:
                 type: array
                 items:
-                  description: An upstream series whose latest run must have met its contract before a run starts. Needs fold
-                    version 3.
+                  description: An upstream series whose latest run must have met its contract before a run starts.
                   type: object
                   properties:
                     series:
@@ -563,7 +557,7 @@ spec:
                       minLength: 2
                       pattern: ^P(?:([0-9]+(?:[.,][0-9]+)?)W)?(?:([0-9]+(?:[.,][0-9]+)?)D)?(?:T(?:([0-9]+(?:[.,][0-9]+)?)H)?(?:([0-9]+(?:[.,][0-9]+)?)M)?(?:([0-9]+(?:[.,][0-9]+)?)S)?)?$|^(?:([0-9]+(?:\.[0-9]+)?)d)?(?:([0-9]+(?:\.[0-9]+)?)h)?(?:([0-9]+(?:\.[0-9]+)?)m)?(?:([0-9]+(?:\.[0-9]+)?)s)?(?:([0-9]+(?:\.[0-9]+)?)ms)?(?:([0-9]+(?:\.[0-9]+)?)us)?(?:([0-9]+(?:\.[0-9]+)?)ns)?$
                     tenant:
-                      description: The tenant that shares the series with this one. Needs fold version 4.
+                      description: The tenant that shares the series with this one.
                       type: string
                       maxLength: 63
                       pattern: ^[A-Za-z0-9][-A-Za-z0-9_.]*$
@@ -573,7 +567,7 @@ spec:
               followedBy:
                 type: array
                 items:
-                  description: A downstream series in which a run must follow each selected run. Needs fold version 3.
+                  description: A downstream series in which a run must follow each selected run.
                   type: object
                   properties:
                     series:
@@ -611,7 +605,7 @@ spec:
                 minLength: 2
                 pattern: ^P(?:([0-9]+(?:[.,][0-9]+)?)W)?(?:([0-9]+(?:[.,][0-9]+)?)D)?(?:T(?:([0-9]+(?:[.,][0-9]+)?)H)?(?:([0-9]+(?:[.,][0-9]+)?)M)?(?:([0-9]+(?:[.,][0-9]+)?)S)?)?$|^(?:([0-9]+(?:\.[0-9]+)?)d)?(?:([0-9]+(?:\.[0-9]+)?)h)?(?:([0-9]+(?:\.[0-9]+)?)m)?(?:([0-9]+(?:\.[0-9]+)?)s)?(?:([0-9]+(?:\.[0-9]+)?)ms)?(?:([0-9]+(?:\.[0-9]+)?)us)?(?:([0-9]+(?:\.[0-9]+)?)ns)?$
               objective:
-                description: The share of runs that should meet the contract in a rolling window. Needs fold version 3.
+                description: The share of runs that should meet the contract in a rolling window.
                 type: object
                 properties:
                   met:
@@ -630,7 +624,7 @@ spec:
                 description: 'The priority, CPU limits and hang detection that the node agent applies to a job.
 
 
-                  A job counts as hung after `hangTimeout` without activity. Needs fold version 3.'
+                  A job counts as hung after `hangTimeout` without activity.'
                 type: object
                 properties:
                   priorityClass:
@@ -661,8 +655,7 @@ spec:
                     minLength: 2
                     pattern: ^P(?:([0-9]+(?:[.,][0-9]+)?)W)?(?:([0-9]+(?:[.,][0-9]+)?)D)?(?:T(?:([0-9]+(?:[.,][0-9]+)?)H)?(?:([0-9]+(?:[.,][0-9]+)?)M)?(?:([0-9]+(?:[.,][0-9]+)?)S)?)?$|^(?:([0-9]+(?:\.[0-9]+)?)d)?(?:([0-9]+(?:\.[0-9]+)?)h)?(?:([0-9]+(?:\.[0-9]+)?)m)?(?:([0-9]+(?:\.[0-9]+)?)s)?(?:([0-9]+(?:\.[0-9]+)?)ms)?(?:([0-9]+(?:\.[0-9]+)?)us)?(?:([0-9]+(?:\.[0-9]+)?)ns)?$
               splitBy:
-                description: Labels, such as host, whose values are tracked separately in a series. Needs fold version 4,
-                  and an empty list needs version 5.
+                description: Labels, such as host, whose values are tracked separately in a series.
                 type: array
                 items:
                   type: string
@@ -670,22 +663,22 @@ spec:
                   pattern: ^[!-~]+$
                 maxItems: 4
               owner:
-                description: The responsible team or person. Needs fold version 4.
+                description: The responsible team or person.
                 type: string
                 maxLength: 100
                 minLength: 1
               description:
-                description: What the job does. Needs fold version 4.
+                description: What the job does.
                 type: string
                 maxLength: 500
                 minLength: 1
               runbook:
-                description: A link to the instructions for a failure. Needs fold version 4.
+                description: A link to the instructions for a failure.
                 type: string
                 maxLength: 500
                 pattern: ^https?://[A-Za-z0-9\[][!#-;=?-\[\]_a-z~]*$
               severity:
-                description: How urgent a miss is. Needs fold version 4.
+                description: How urgent a miss is.
                 enum:
                 - critical
                 - error
@@ -693,7 +686,7 @@ spec:
                 - warning
                 type: string
               pingId:
-                description: Pings by this UUID count as runs of the selected series. Needs fold version 5.
+                description: Pings by this UUID count as runs of the selected series.
                 type: string
                 maxLength: 40
                 pattern: ^([0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{40})$

@@ -14,6 +14,8 @@ const REST_OF_RARE_PART: &str = r#",[],[],[],"","","",[],"0",[0,"-1"],"","0",[],
 const IMPORTED: i64 = 16_384;
 /// Every job's item has this flag.
 const CURRENT: i64 = 65_536;
+/// This flag stores `Job::is_v7`.
+const V7: i64 = 262_144;
 
 pub struct Metric<'a> {
     pub name: &'a str,
@@ -69,6 +71,8 @@ pub struct Job<'a> {
     pub running: i128,
     /// Whether one of its events was marked as history.
     pub is_imported: bool,
+    /// Whether it was first seen under fold version 7.
+    pub is_v7: bool,
     /// The slot from which its deadline counts.
     pub slot: Option<i64>,
 }
@@ -87,8 +91,9 @@ impl<'a> Job<'a> {
         (job.end, job.created, job.latest) = (reader.next()?.time()?, reader.next()?.time()?, reader.next()?.time()?);
         (job.deadline, job.settle) = (reader.next()?.number()?, reader.next()?.number()?);
         job.signature = reader.next()?.text()?;
-        let flags = reader.next()?.integer().filter(|flags| flags & !IMPORTED == CURRENT)?;
+        let flags = reader.next()?.integer().filter(|flags| flags & !(IMPORTED | V7) == CURRENT)?;
         job.is_imported = flags & IMPORTED != 0;
+        job.is_v7 = flags & V7 != 0;
         if !reader.next()?.skip("null") {
             job.read_rare_part(reader)?;
         }
@@ -134,7 +139,7 @@ impl<'a> Job<'a> {
         }
         out.close(']').raw(",").time(self.end).raw(",").time(self.created).raw(",").time(self.latest).raw(",");
         out.number(self.deadline).raw(",").number(self.settle).raw(",").text(self.signature).raw(",");
-        out.integer(i64::from(self.is_imported) * IMPORTED + CURRENT).raw(",");
+        out.integer(i64::from(self.is_imported) * IMPORTED + i64::from(self.is_v7) * V7 + CURRENT).raw(",");
         if self.has_rare_part || self.slot.is_some() || !self.numbered.is_empty() || !self.metrics.is_empty() {
             self.write_rare_part(&mut out);
         } else {

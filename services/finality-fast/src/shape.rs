@@ -15,13 +15,20 @@ const DURATION_UNITS: [(&str, u128); 7] = [
     ("ns", 1),
 ];
 
-/// One item of a contract. The limit is `digits / 10^places`.
+/// One bound of a metric. Its limit is `digits / 10^places`.
+#[derive(FromPyObject)]
+struct Comparison {
+    comparator: String,
+    digits: i128,
+    places: u32,
+}
+
+/// One item of a contract. A metric has `bounds` and a unit, and any other item has a `limit`.
 #[derive(FromPyObject)]
 pub struct Requirement {
     item: String,
-    digits: i128,
-    places: u32,
-    comparator: String,
+    limit: i128,
+    bounds: Vec<Comparison>,
     unit: String,
 }
 
@@ -67,10 +74,11 @@ impl Shape {
     }
 
     pub fn limit(&self, item: &str) -> Option<i128> {
-        self.requirements.iter().find(|wanted| wanted.item == item).map(|wanted| wanted.digits)
+        self.requirements.iter().find(|wanted| wanted.item == item).map(|wanted| wanted.limit)
     }
 
     pub fn judge<'a>(&'a self, job: &Job<'a>) -> Option<Vec<Finding<'a>>> {
+        let is_accepted_skip = job.phase == "SKIPPED" && job.is_v7 && self.accepts("SKIPPED");
         let finding = |wanted: &'a Requirement| {
             let (actual, verdict) = match wanted.item.as_str() {
                 "phase" if job.phase.is_empty() => MISSING,
@@ -81,7 +89,7 @@ impl Shape {
                     .unwrap_or(MISSING),
                 "retries" if job.attempts() < 1 => MISSING,
                 "retries" => {
-                    ((job.attempts() - 1).to_string().into(), verdict(i128::from(job.attempts() - 1) <= wanted.digits))
+                    ((job.attempts() - 1).to_string().into(), verdict(i128::from(job.attempts() - 1) <= wanted.limit))
                 }
                 item => {
                     let name = item.strip_prefix("metrics.")?;
@@ -89,7 +97,7 @@ impl Shape {
                     known.map_or(Some(MISSING), |metric| wanted.metric(metric.value))?
                 }
             };
-            Some(Finding { item: &wanted.item, actual, verdict })
+            Some(Finding { item: &wanted.item, actual, verdict: if is_accepted_skip { "" } else { verdict } })
         };
         self.requirements.iter().map(finding).collect()
     }
@@ -114,24 +122,17 @@ impl Requirement {
             return MISSING;
         }
         let length = i128::from(end) - i128::from(begin);
-        (format_duration(length).into(), if length < 0 { "UNKNOWN" } else { verdict(length <= self.digits) })
+        (format_duration(length).into(), if length < 0 { "UNKNOWN" } else { verdict(length <= self.limit) })
     }
 
     fn metric(&self, value: &str) -> Option<Judged<'static>> {
         let (whole, fraction) = value.split_once('.').unwrap_or((value, ""));
         let fraction = fraction.trim_end_matches('0');
         let digits: i128 = [whole, fraction].concat().parse().ok()?;
-        let measured = digits.checked_mul(10i128.checked_pow(self.places)?)?;
-        let limit = self.digits.checked_mul(10i128.checked_pow(fraction.len().try_into().ok()?)?)?;
-        let is_met = match self.comparator.as_str() {
-            "<" => measured < limit,
-            "<=" => measured <= limit,
-            ">" => measured > limit,
-            ">=" => measured >= limit,
-            "==" => measured == limit,
-            "!=" => measured != limit,
-            _ => return None,
-        };
+        let mut is_met = true;
+        for bound in &self.bounds {
+            is_met &= bound.holds(digits, fraction.len().try_into().ok()?)?;
+        }
         let mut text = String::from(if digits < 0 { "-" } else { "" });
         let units = whole.trim_start_matches(['-', '0']);
         text.raw(if units.is_empty() { "0" } else { units });
@@ -139,6 +140,23 @@ impl Requirement {
             text.raw(if part.is_empty() { "" } else { separator }).raw(part);
         }
         Some((text.into(), verdict(is_met)))
+    }
+}
+
+impl Comparison {
+    /// Whether `digits / 10^places` is within the bound, or None if the numbers are too large.
+    fn holds(&self, digits: i128, places: u32) -> Option<bool> {
+        let measured = digits.checked_mul(10i128.checked_pow(self.places)?)?;
+        let limit = self.digits.checked_mul(10i128.checked_pow(places)?)?;
+        match self.comparator.as_str() {
+            "<" => Some(measured < limit),
+            "<=" => Some(measured <= limit),
+            ">" => Some(measured > limit),
+            ">=" => Some(measured >= limit),
+            "==" => Some(measured == limit),
+            "!=" => Some(measured != limit),
+            _ => None,
+        }
     }
 }
 

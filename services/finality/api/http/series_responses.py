@@ -17,7 +17,7 @@ from finality.calendar.compiled import is_rolling, schedule_of
 from finality.calendar.days_off import NEVER
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.document import Expect
-from finality.core.contracts.quantity import format_duration, parse_bound, parse_duration
+from finality.core.contracts.quantity import format_duration, parse_bounds, parse_duration
 from finality.features.schedules.validation_and_slots import fault_of, slots, slots_outside
 from finality.features.series.overview import Overview, Selection
 from finality.features.series.records import Break
@@ -147,8 +147,8 @@ def limits_of(expected: Mapping[str, str], contract: Contract | None) -> list[Li
             if item == "runTime":
                 found.append(Limit(item=item, value=parse_duration(text.removeprefix("<= ")) / 1e9, text=text))
             elif item.startswith("metrics."):
-                digits, places = parse_bound(text).limit
-                found.append(Limit(item=item, value=digits / 10**places, text=text))
+                for bound in parse_bounds(text).bounds:
+                    found.append(Limit(item=item, value=bound.limit.digits / 10**bound.limit.places, text=bound.text))
     if contract is not None and contract.deadline:
         text = f"<= {format_duration(contract.deadline)}"
         found.append(Limit(item="deadline", value=contract.deadline / 1e9, text=text))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from finality.api.declarations.monitors import MAX_LENGTHS, MAX_METRICS, MAX_UPSTREAM
 from finality.core.contracts.parse_durations import parse_written_duration
-from finality.core.contracts.quantity import format_duration, parse_bound
+from finality.core.contracts.quantity import format_duration, parse_bounds
 from finality.core.errors import UsageError
 from finality.features.contracts.given import NONE, Given
 from finality.features.series.overview import Overview
@@ -63,7 +63,7 @@ def _bound(name: str, text: str) -> str:
     if not (0 < len(name) <= _MAX_METRIC_NAME and name.isprintable()):
         raise UsageError(f"the name of a metric must be printable text of 1 to {_MAX_METRIC_NAME} characters")
     try:
-        return text if text == NONE else parse_bound(text).text
+        return text if text == NONE else parse_bounds(text).text
     except ValueError as error:
         raise UsageError(f"the bound {text[:80]!r} of the metric {name}: {str(error).removeprefix('is ')}") from None
 

@@ -20,7 +20,7 @@ from msgspec import inspect
 from finality.core.cel import Predicate, compile_predicate
 from finality.core.contracts.document import BUILT_IN, Document
 from finality.core.contracts.parse_durations import parse_written_duration
-from finality.core.contracts.quantity import format_duration, parse_bound, parse_duration
+from finality.core.contracts.quantity import MAX_BOUNDS, format_duration, parse_bound, parse_bounds, parse_duration
 from finality.core.contracts.regex_cost import PatternCost
 from finality.core.errors import UsageError
 from finality.core.hashing import encode
@@ -143,7 +143,7 @@ class Check:
         extra: dict[str, Any] = {}
         if isinstance(kind, inspect.UnionType):
             options = [option for option in kind.types if not isinstance(option, inspect.NoneType)]
-            lists = [option for option in options if isinstance(option, inspect.VarTupleType)]
+            lists = [option for option in options if _is_list(option)]
             fitting = [option for option in options if (option in lists) == isinstance(value, list)]
             kind = (fitting or options)[0]
         if isinstance(kind, inspect.Metadata):
@@ -265,7 +265,7 @@ class Check:
         except ValueError as error:
             reason, _, suggestion = str(error).partition("; ")
             if language != "cel" and _FACTOR.search(value) and place[1:2] in (("limits",), ("targetState",)):
-                name = f"metrics.{place[-1]}" if language == "bound" else place[-1]
+                name = f"metrics.{place[3]}" if language == "bound" else place[-1]
                 suggestion = f"to compare with earlier runs, write relative: {{{name}: {{atMost: 2x}}}} under spec"
             shown = "" if language == "cel" else f"{_shown(value)} "
             return self._fault(place, shown + reason, suggestion)
@@ -291,6 +291,7 @@ class Check:
         self._unique(("spec", "splitBy"), spec.get("splitBy", []))
         if isinstance(phases := _at(spec, "targetState", "phase"), list):
             self._unique(("spec", "targetState", "phase"), phases)
+        self._bounds(_at(spec, "targetState", "metrics") or {})
         names = [_at(row, "name") or at for at, row in enumerate(spec.get("predicates", []))]
         self._unique(("spec", "predicates"), names)
         size = sum(
@@ -320,6 +321,19 @@ class Check:
                 ("spec", "settle"), f"none, but {which} reopen a job that has ended", "use a duration such as 30s", True
             )
 
+    def _bounds(self, metrics: dict[str, Any]) -> None:
+        place = ("spec", "targetState", "metrics")
+        lists = {name: texts for name, texts in metrics.items() if isinstance(texts, list)}
+        for name, texts in lists.items():
+            try:
+                parse_bounds([text for text in texts if text is not ABSENT])
+            except ValueError as error:
+                reason, _, suggestion = str(error).partition("; ")
+                self._fault((*place, name), reason, suggestion)
+        total = len(metrics) - len(lists) + sum(map(len, lists.values()))
+        if len(metrics) <= MAX_BOUNDS < total:
+            self._fault(place, f"has {total} bounds in total", f"use at most {MAX_BOUNDS}")
+
     def _lease(self, lease: dict[str, str]) -> None:
         if not {"ttl", "keepAlive", "longestStep"} <= lease.keys():
             return
@@ -344,6 +358,10 @@ class Check:
             first = seen.setdefault(item, at)
             if first != at and item is not ABSENT:
                 self._fault((*place, at), f"repeats {_shown(item)} of [{first}]", "list each only once")
+
+
+def _is_list(kind: inspect.Type) -> bool:
+    return isinstance(kind.type if isinstance(kind, inspect.Metadata) else kind, inspect.VarTupleType)
 
 
 def _at(tree: Any, *keys: str) -> Any:

@@ -15,21 +15,15 @@ MAX_OWNER = 100
 MAX_DESCRIPTION = 500
 MAX_RUNBOOK = 500
 
-Owner = Annotated[
-    str, Meta(min_length=1, max_length=MAX_OWNER, description="The responsible team or person. Needs fold version 4.")
-]
-Description = Annotated[
-    str, Meta(min_length=1, max_length=MAX_DESCRIPTION, description="What the job does. Needs fold version 4.")
-]
+Owner = Annotated[str, Meta(min_length=1, max_length=MAX_OWNER, description="The responsible team or person.")]
+Description = Annotated[str, Meta(min_length=1, max_length=MAX_DESCRIPTION, description="What the job does.")]
 Runbook = Annotated[
     str,
     Meta(
         pattern=f"^{RUNBOOK}$",
         max_length=MAX_RUNBOOK,
-        description="A link to the instructions for a failure. Needs fold version 4.",
+        description="A link to the instructions for a failure.",
         extra={"hint": "an http:// or https:// URL in which spaces and special characters are percent-encoded"},
     ),
 ]
-Severity = Annotated[
-    Literal["critical", "error", "warning", "info"], Meta(description="How urgent a miss is. Needs fold version 4.")
-]
+Severity = Annotated[Literal["critical", "error", "warning", "info"], Meta(description="How urgent a miss is.")]

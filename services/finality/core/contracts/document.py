@@ -17,6 +17,7 @@ from msgspec import Meta
 from finality.core.contracts.descriptive_fields import Description, Owner, Runbook, Severity
 from finality.core.contracts.field_types import (
     DURATION,
+    BoundList,
     BoundText,
     Duration,
     Ended,
@@ -43,6 +44,7 @@ from finality.core.contracts.field_types import (
     Word,
     Zone,
 )
+from finality.core.contracts.quantity import MAX_BOUNDS
 from finality.core.contracts.schedule_fields import (
     Dialect,
     FinishBy,
@@ -115,10 +117,10 @@ class Selector(Level, frozen=True):
 
 
 class TargetState(Level, frozen=True):
-    """The required terminal state. A list of acceptable phases needs fold version 4."""
+    """The required terminal state."""
 
     phase: Ended | Endings = "SUCCEEDED"
-    metrics: Annotated[dict[Word, BoundText], Meta(max_length=32)] = {}
+    metrics: Annotated[dict[Word, BoundText | BoundList], Meta(max_length=MAX_BOUNDS)] = {}
 
 
 class Limits(Level, frozen=True):
@@ -225,7 +227,7 @@ class AlertRoute(Level, frozen=True):
 
 
 class Alerts(Level, frozen=True):
-    """When and where job alerts are sent. These rules never change an outcome. Needs fold version 3."""
+    """When and where job alerts are sent. These rules never change an outcome."""
 
     group_by: Annotated[
         Literal["contract", "series"], Meta(description="Open one alert for the contract, or one for each series.")
@@ -244,7 +246,7 @@ class Alerts(Level, frozen=True):
 
 
 class Relative(Level, frozen=True):
-    """Bounds on a run's value, as multiples of a baseline from the series' earlier runs. Needs fold version 3."""
+    """Bounds on a run's value, as multiples of a baseline from the series' earlier runs."""
 
     at_most: Factor | None = None
     at_least: Factor | None = None
@@ -254,7 +256,7 @@ class Relative(Level, frozen=True):
 
 
 class After(Level, frozen=True):
-    """An upstream series whose latest run must have met its contract before a run starts. Needs fold version 3."""
+    """An upstream series whose latest run must have met its contract before a run starts."""
 
     series: Series
     period: Literal["hour", "day", "week", "month"] | None = None
@@ -264,7 +266,7 @@ class After(Level, frozen=True):
 
 
 class FollowedBy(Level, frozen=True):
-    """A downstream series in which a run must follow each selected run. Needs fold version 3."""
+    """A downstream series in which a run must follow each selected run."""
 
     series: Series
     within: Duration
@@ -273,7 +275,7 @@ class FollowedBy(Level, frozen=True):
 
 
 class Objective(Level, frozen=True):
-    """The share of runs that should meet the contract in a rolling window. Needs fold version 3."""
+    """The share of runs that should meet the contract in a rolling window."""
 
     met: Share
     over: Duration = "30d"
@@ -282,7 +284,7 @@ class Objective(Level, frozen=True):
 class AgentRules(Level, frozen=True):
     """The priority, CPU limits and hang detection that the node agent applies to a job.
 
-    A job counts as hung after `hangTimeout` without activity. Needs fold version 3.
+    A job counts as hung after `hangTimeout` without activity.
     """
 
     priority_class: _PriorityClass = "normal"

@@ -25,7 +25,7 @@ from finality.core.cel import Facts
 from finality.core.contracts.across_runs import GROUPS
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.finish_time import finish_verdict
-from finality.core.contracts.quantity import Bound, format_duration, parse_number
+from finality.core.contracts.quantity import MetricBounds, format_duration, parse_number
 from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.event import UNREADABLE
 
@@ -132,7 +132,7 @@ def _duration(limit: int | None, begin: int | None, end: int | None) -> tuple[st
     return format_duration(length), "" if length <= limit else "UNMET"
 
 
-def _metric(bound: Bound, name: str, evidence: Evidence) -> tuple[str, str]:
+def _metric(bounds: MetricBounds, name: str, evidence: Evidence) -> tuple[str, str]:
     if name not in evidence.metrics:
         return _MISSING
     text = evidence.metrics[name]
@@ -144,7 +144,7 @@ def _metric(bound: Bound, name: str, evidence: Evidence) -> tuple[str, str]:
         measured = parse_number(text)
     except ValueError:
         return _ERROR
-    return bound.show(measured), "" if bound.holds(measured) else "UNMET"
+    return bounds.show(measured), "" if bounds.holds(measured) else "UNMET"
 
 
 def _facts(evidence: Evidence) -> Facts:

@@ -6,6 +6,8 @@ from typing import Annotated, Literal
 
 from msgspec import Meta
 
+from finality.core.contracts.quantity import MAX_METRIC_BOUNDS, UNITS
+
 DURATION = r"^([0-9]+d)?([0-9]+h)?([0-9]+m)?([0-9]+s)?([0-9]+ms)?([0-9]+us)?([0-9]+ns)?$"
 
 Name = Annotated[
@@ -31,7 +33,7 @@ SharingTenant = Annotated[
     Meta(
         pattern=r"^[A-Za-z0-9][-A-Za-z0-9_.]*$",
         max_length=63,
-        description="The tenant that shares the series with this one. Needs fold version 4.",
+        description="The tenant that shares the series with this one.",
         extra={"hint": "letters, digits and -_."},
     ),
 ]
@@ -64,7 +66,7 @@ SeriesGlob = Annotated[
     Meta(
         min_length=1,
         max_length=256,
-        description="Pattern for the job's series, written like the one for its name. Needs fold version 3.",
+        description="Pattern for the job's series, written like the one for its name.",
     ),
 ]
 LabelName = Annotated[str, Meta(pattern=r"^[!-~]+$", max_length=128, extra={"hint": "printable ASCII without spaces"})]
@@ -98,13 +100,21 @@ Settle = Annotated[
 BoundText = Annotated[
     str,
     Meta(
-        pattern=r"^ *(<|<=|>|>=|==|!=|≤|≥|≠) *-?[0-9]+(\.[0-9]+)? *(%|req/s|B|KiB|MiB|GiB|ms|s|m|h|d)? *$",
+        pattern=rf"^ *(<|<=|>|>=|==|!=|≤|≥|≠) *-?[0-9]+(\.[0-9]+)? *({'|'.join(filter(None, UNITS))})? *$",
         max_length=80,
         description=(
             "A comparator, a number and an optional unit, such as '>= 1200 req/s'. Metrics are read in the base unit "
             "(s, B, req/s, %)."
         ),
         extra={"is": "bound"},
+    ),
+]
+BoundList = Annotated[
+    tuple[BoundText, ...],
+    Meta(
+        min_length=1,
+        max_length=MAX_METRIC_BOUNDS,
+        description="Bounds that must all hold, such as a minimum and a maximum.",
     ),
 ]
 Expression = Annotated[
@@ -135,7 +145,7 @@ PingId = Annotated[
     Meta(
         pattern=r"^([0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{40})$",
         max_length=40,
-        description="Pings by this UUID count as runs of the selected series. Needs fold version 5.",
+        description="Pings by this UUID count as runs of the selected series.",
         extra={"hint": "a UUID in lower case, or the unique_key of a check from healthchecks.io"},
     ),
 ]
@@ -160,14 +170,11 @@ Share = Annotated[
 
 Ended = Literal["SUCCEEDED", "FAILED", "CANCELLED", "SKIPPED", "INCONCLUSIVE", "CONTINUED"]
 Endings = Annotated[tuple[Ended, ...], Meta(min_length=1, max_length=6)]
-Instance = Annotated[
-    str, Meta(min_length=1, max_length=256, description="The exact instance in the job's key. Needs fold version 4.")
-]
+Instance = Annotated[str, Meta(min_length=1, max_length=256, description="The exact instance in the job's key.")]
 SplitBy = Annotated[
     tuple[LabelName, ...],
     Meta(
         max_length=4,
-        description="Labels, such as host, whose values are tracked separately in a series. Needs fold version 4, "
-        "and an empty list needs version 5.",
+        description="Labels, such as host, whose values are tracked separately in a series.",
     ),
 ]

@@ -180,7 +180,8 @@ def _structural(schema: dict[str, Any], definitions: dict[str, Any]) -> dict[str
         target = definitions[schema["$ref"].rsplit("/", 1)[1]]
         schema = {**target, **{key: value for key, value in schema.items() if key != "$ref"}}
     if "anyOf" in schema:  # A structural schema cannot allow two types, so the webhook checks the value.
-        return {"default": schema["default"], "x-kubernetes-preserve-unknown-fields": True}
+        default = {"default": schema["default"]} if "default" in schema else {}
+        return default | {"x-kubernetes-preserve-unknown-fields": True}
     made: dict[str, Any] = {}
     for key, value in schema.items():
         if key == "properties":

@@ -9,21 +9,24 @@ sizes, req/s for rates, % for percentages, and none for plain numbers. The metri
 and `4294967296` meets `"<= 4 GiB"`.
 
 The formatted strings are hashed, so they are canonical. A number has no exponent, redundant zero or plus sign. A bound
-is `<comparator> <number>[ <unit>]` with an ASCII comparator. A duration lists its non-zero units from d to ns
-(`1h30m`), or is `0s`.
+is `<comparator> <number>[ <unit>]` with an ASCII comparator, and ` and ` joins the bounds of one metric. A duration
+lists its non-zero units from d to ns (`1h30m`), or is `0s`.
 
-Arithmetic on units and SI multiples such as kB are not supported. `parse_durations.py` reads other spellings of a
-duration.
+Arithmetic on units is not supported. `parse_durations.py` reads other spellings of a duration.
 """
 
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from operator import eq, ge, gt, le, lt, ne
 from typing import NamedTuple
 
 MAX_DURATION = 3650 * 86_400 * 10**9  # ns; ten years, far below 2^63
 MAX_DIGITS = 40  # characters of a number
+MAX_METRIC_BOUNDS = 4  # bounds of one metric
+MAX_BOUNDS = 32  # bounds of all metrics of a contract; every entry repeats them, and an entry's size is limited
+AND = " and "  # joins the bounds of one metric in a text
 
 COMPARATORS = {"<": lt, "<=": le, ">": gt, ">=": ge, "==": eq, "!=": ne}
 _ASCII = {"≤": "<=", "≥": ">=", "≠": "!="}
@@ -34,9 +37,14 @@ UNITS: dict[str, tuple[str, int, int]] = {
     "%": ("%", 1, 0),
     "req/s": ("req/s", 1, 0),
     "B": ("B", 1, 0),
+    "kB": ("B", 10**3, 0),
+    "MB": ("B", 10**6, 0),
+    "GB": ("B", 10**9, 0),
+    "TB": ("B", 10**12, 0),
     "KiB": ("B", 2**10, 0),
     "MiB": ("B", 2**20, 0),
     "GiB": ("B", 2**30, 0),
+    "TiB": ("B", 2**40, 0),
     "ms": ("s", 1, 3),
     "s": ("s", 1, 0),
     "m": ("s", 60, 0),
@@ -100,6 +108,18 @@ class Bound(NamedTuple):
         right = self.limit.digits * 10**measured.places
         return bool(COMPARATORS[self.comparator](left, right))
 
+
+class MetricBounds(NamedTuple):
+    """All bounds of one metric, with their common base unit and their canonical text."""
+
+    bounds: tuple[Bound, ...]
+    base: str
+    text: str
+
+    def holds(self, measured: Number) -> bool:
+        """True when a number in the base unit is within every bound."""
+        return all(bound.holds(measured) for bound in self.bounds)
+
     def show(self, measured: Number) -> str:
         """Canonical text of a number in the base unit, with that unit."""
         text = format_number(measured)
@@ -127,6 +147,21 @@ def parse_bound(text: str) -> Bound:
     limit = Number(number.digits * factor, number.places + places)
     tail = f" {unit}" if unit else ""
     return Bound(comparator, limit, base, f"{comparator} {format_number(number)}{tail}")
+
+
+def parse_bounds(written: str | Sequence[str]) -> MetricBounds:
+    """Parse a list of bounds, or a text that joins them with ` and `. Raises ValueError with the reason and a fix.
+
+    A bound without a unit is in the base unit of the others.
+    """
+    texts = written.split(AND) if isinstance(written, str) else written
+    if len(texts) > MAX_METRIC_BOUNDS:
+        raise ValueError(f"has {len(texts)} bounds; use at most {MAX_METRIC_BOUNDS}")
+    bounds = tuple(map(parse_bound, texts))
+    bases = sorted({bound.base for bound in bounds if bound.base})
+    if len(bases) > 1:
+        raise ValueError(f"mixes units of {bases[0]} and of {bases[1]}; use units of one kind for a metric")
+    return MetricBounds(bounds, "".join(bases), AND.join(bound.text for bound in bounds))
 
 
 def parse_duration(text: str) -> int:

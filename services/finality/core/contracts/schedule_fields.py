@@ -1,4 +1,4 @@
-"""The types of the fields of `expect` that fold versions 3 and 4 added.
+"""The types of the fields of `expect`.
 
 The fold checks only their shape. `finality.calendar` interprets them, because that needs time zones and holidays.
 """
@@ -48,11 +48,11 @@ FinishBy = Annotated[
 ]
 Per = Annotated[
     Literal["contract", "series"],
-    Meta(description="Whether any selected run fills a slot, or each series must fill it. Needs fold version 4."),
+    Meta(description="Whether any selected run fills a slot, or each series must fill it."),
 ]
 Reports = Annotated[
     Literal["start", "end"],
-    Meta(description="Use end if the runs report only their endings. Needs fold version 4."),
+    Meta(description="Use end if the runs report only their endings."),
 ]
 _Holiday = Annotated[
     str,

@@ -182,8 +182,7 @@ def _number(actual: str, expected: str) -> str:
     found = _NUMBER.match(actual)
     if found is None:
         return actual
-    limit = _NUMBER.search(expected)
-    places = len(limit[2] or ".") + 3 if limit else 4
+    places = max((len(limit[2] or ".") for limit in _NUMBER.finditer(expected)), default=1) + 3
     fraction = found[2] or ""
     if fraction[places - 3 : places].strip("0"):
         fraction = fraction[:places]

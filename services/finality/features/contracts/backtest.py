@@ -109,7 +109,7 @@ class Backtest:
         bounds = self._spec.get("targetState", {}).get("metrics", {})
         for name in () if "metrics" in self._draft.given else list(bounds):
             flagged = self._flagged(f"metrics.{name}")
-            if self._is_usual(flagged) or any(run.phase == "SKIPPED" or name not in run.metrics for run in flagged):
+            if self._is_usual(flagged) or any(name not in run.metrics for run in flagged):
                 del bounds[name]
                 self._draft.remark(f"The metric {name} has no bound, because healthy past runs would have missed it.")
 

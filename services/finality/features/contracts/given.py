@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
+from finality.core.contracts.quantity import AND
 from finality.core.errors import UsageError
 
 NONE = "none"
@@ -69,7 +70,8 @@ def set_bounds(spec: dict[str, Any], given: Given) -> None:
     if given.run_time:
         _set(spec.setdefault("limits", {}), "runTime", given.run_time)
     for name, bound in given.metrics.items():
-        _set(spec.setdefault("targetState", {}).setdefault("metrics", {}), name, bound)
+        written = bound.split(AND) if AND in bound else bound
+        _set(spec.setdefault("targetState", {}).setdefault("metrics", {}), name, written)
 
 
 def set_split(spec: dict[str, Any], split_by: str) -> None:
@@ -83,7 +85,7 @@ def set_split(spec: dict[str, Any], split_by: str) -> None:
         expect["per"] = "series"
 
 
-def _set(fields: dict[str, str], name: str, value: str) -> None:
+def _set(fields: dict[str, Any], name: str, value: str | list[str]) -> None:
     if value == NONE:
         fields.pop(name, None)
     else:

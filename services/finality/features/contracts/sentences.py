@@ -12,7 +12,7 @@ from finality.core.contracts.across_runs import baseline_runs
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.document import AgentRules, Alerts, Expect, Selector, Spec
 from finality.core.contracts.phases import accepted_phases
-from finality.core.contracts.quantity import parse_duration
+from finality.core.contracts.quantity import parse_bounds, parse_duration
 from finality.core.plurals import counted
 from finality.features.contracts.schedule_terms import shortest_gap
 from finality.features.contracts.written_form import document_of
@@ -173,8 +173,8 @@ def _members(spec: Spec) -> Iterator[str]:
 
 
 def _requirements(spec: Spec) -> Iterator[str]:
-    for name, bound in spec.target_state.metrics.items():
-        yield f"A run must report {name} {bound}."
+    for name, written in spec.target_state.metrics.items():
+        yield f"A run must report {name} {parse_bounds(written).text}."
     if spec.limits.run_time:
         yield f"An attempt may run for at most {spec.limits.run_time}."
     if spec.limits.latency:

@@ -165,9 +165,11 @@ def _of_contract(terms: Terms, contract: Contract) -> Iterator[_Statement]:
             yield said(item), terms.real(name) * 10**6 <= limit
     if contract.retries is not None:
         yield said("retries"), terms.real("retries") <= contract.retries
-    for name, bound in contract.bounds.items():
-        limit = terms.number(format_number(bound.limit))
-        yield said(f"metrics.{name}"), COMPARATORS[bound.comparator](terms.real(f"metrics.{name}"), limit)
+    for name, metric in contract.bounds.items():
+        for bound in metric.bounds:
+            limit = terms.number(format_number(bound.limit))
+            text = f"contract {contract.name} requires metrics.{name} {bound.text}"
+            yield text, COMPARATORS[bound.comparator](terms.real(f"metrics.{name}"), limit)
     for name, predicate in contract.predicates.items():
         with suppress(Untranslatable, z3.Z3Exception, TypeError, RecursionError):
             yield f"contract {contract.name} requires {name}: {predicate.source}", formula_of(predicate.source, terms)

@@ -121,6 +121,7 @@ def runs_between(
             is_unscheduled=trigger in UNSCHEDULED or is_rerun(stored.labels),
             is_ending=not start and stored.phase in ENDED,
             is_cancelled=stored.phase == "CANCELLED",
+            is_skipped=stored.phase == "SKIPPED",
             name=stored.name,
             labels=member_of(stored.job, stored.labels, contract.split_by).labels,
             seen=run.seen,
@@ -169,6 +170,7 @@ def known_runs(jobs: IndexReader, contract: Contract, others: SelectorIndex) -> 
                 yield StartedRun(
                     *(run.job, start or run.began, run.slot_ns, run.labels.get(TRIGGER) == "scheduled", run.series),
                     is_ending=not start and run.phase in ENDED,
+                    is_skipped=run.phase == "SKIPPED",
                     name=run.name,
                     labels=member_of(run.job, run.labels, contract.split_by).labels,
                 )

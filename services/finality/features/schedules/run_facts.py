@@ -69,6 +69,7 @@ class StartedRun(NamedTuple):
     is_repeat: bool = False
     is_ending: bool = False
     is_cancelled: bool = False
+    is_skipped: bool = False
     name: str = ""
     labels: tuple[tuple[str, str], ...] = ()
     seen: int = 0

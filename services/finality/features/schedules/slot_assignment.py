@@ -69,6 +69,8 @@ def claim_of(contract: Contract, schedule: Schedule, run: StartedRun) -> Claim:
     starts = [run.created, run.at] if run.created and not by_ending else [run.certified_start or run.at, run.at]
     if run.slot:
         is_on_time = any(run.slot - schedule.grace <= at <= closing_time(contract, schedule, run.slot) for at in starts)
+        # A scheduler may report a skip long after the slot. Airflow does so only when the DAG run ends.
+        is_on_time |= run.is_skipped and "SKIPPED" in contract.target_phases
         near = slots_for(schedule, run.slot) if is_on_time else ()
         # A scheduler's own times may differ a little from those in the contract.
         named = tuple(slot for slot in near[:1] if slot == run.slot or run.is_scheduled)

@@ -91,6 +91,7 @@ class _Known(msgspec.Struct, array_like=True, gc=False):
     waited_until: int = 0
     lacks_start: bool = True  # No event has given a start, and none was sent when the job started.
     is_cancelled: bool = False
+    is_skipped: bool = False
     is_scheduled: bool = False
     is_unscheduled: bool = False
     has_trigger: bool = False
@@ -231,6 +232,7 @@ class BegunRuns:
             *(said.job, at, known.slot, known.is_scheduled, known.series, known.is_unscheduled, is_repeat),
             is_ending=is_ending,
             is_cancelled=known.is_cancelled,
+            is_skipped=known.is_skipped,
             name=known.name,
             labels=tuple((name, value[:MAX_TEXT]) for name, value in labels),
             seen=known.seen,
@@ -306,6 +308,7 @@ def _merge(known: _Known, said: _Said, arrived: int, now_ns: int) -> bool:
     if said.phase in ("PENDING", "PAUSED"):
         known.waited_until = max(known.waited_until, first(said.at))
     known.is_cancelled = said.phase == "CANCELLED" or (known.is_cancelled and said.phase not in ENDED)
+    known.is_skipped |= said.phase == "SKIPPED"
     if said.phase in ENDED:
         known.end = min(filter(None, (known.end, first(said.end, said.at))), default=0)
     if said.phase == (known.contract.target_phase if known.contract else "SUCCEEDED"):

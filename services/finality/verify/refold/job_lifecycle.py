@@ -67,6 +67,7 @@ class JobLifecycle:
         contract = choice or self.world.default_of(tenant)
         job = self.world.open_jobs[key] = Job(key, contract)
         job.flags, job.is_v4 = {RERUN} if is_rerun else set(), version >= 4
+        job.is_v7 = version >= 7
         job.is_v5 = version >= 5
         job.stored = max(0, int(event["stored"] or 0)) if self.world.ticks or event["history"] else 0
         self._begin(job, event)

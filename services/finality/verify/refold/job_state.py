@@ -39,6 +39,7 @@ IMPORTED = 16384
 OPEN_IN_GAP = 32768
 JUDGES_ATTEMPTS = 65536  # The job was first seen under fold version 5.
 OWN_LIMITS = 131072  # Its attempts have been judged under fold version 6.
+SEEN_UNDER_7 = 262144  # The job was first seen under fold version 7.
 _TIMERS = {"deadline": 0, "settle": 0, "hold": 0, "lease": 0, "command": 0}
 
 
@@ -67,6 +68,7 @@ class Job:
         self.findings: dict[str, dict[str, str]] = {}
         self.has_findings = False  # Its state item includes these three fields.
         self.requests: list[list[Any]] = []  # the rows of its item `r`
+        self.is_v7 = False  # whether it was first seen under fold version 7
         self.is_v4 = False  # whether it was first seen under fold version 4, which adds the next fields
         self.stored = self.due = self.running = 0
         self.slot: int | None = None
@@ -350,6 +352,7 @@ class Job:
         seen = self.evidence
         description = self.description.row()
         flags = sum(self.flags) + DELETED * seen.deleted + MANY * seen.bounded + JUDGES_ATTEMPTS * self.is_v5
+        flags += SEEN_UNDER_7 * self.is_v7
         row = [
             self.final,
             self.contract.name,

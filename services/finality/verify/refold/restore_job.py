@@ -8,7 +8,7 @@ from typing import Any
 
 from finality.verify.refold.attempts.judge_attempts import judge_attempts
 from finality.verify.refold.attempts.run import run_from_row
-from finality.verify.refold.job_state import DELETED, JUDGES_ATTEMPTS, MANY, Job
+from finality.verify.refold.job_state import DELETED, JUDGES_ATTEMPTS, MANY, SEEN_UNDER_7, Job
 from finality.verify.refold.latest_metric_values import Table
 from finality.verify.refold.parse_events import time_of
 from finality.verify.refold.requirements.contracts import Contract
@@ -31,8 +31,10 @@ def job_of_item(contract_of: Callable[[str, str, str], Contract], item: bytes) -
         DELETED,
         MANY,
         JUDGES_ATTEMPTS,
+        SEEN_UNDER_7,
     }
     job.is_v5 = bool(row[15] & JUDGES_ATTEMPTS)
+    job.is_v7 = bool(row[15] & SEEN_UNDER_7)
     job.timers |= {"deadline": int(row[12]), "settle": int(row[13])}
     if (rare := row[16]) is not None:
         job.rare = True

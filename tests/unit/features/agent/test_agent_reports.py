@@ -215,10 +215,11 @@ def test_faults_are_found_as_causes_and_failed_writes_by_node_and_series(site):
 def test_both_implementations_read_the_rules_alike(rules, version, is_valid):
     text = json.dumps({**BASE, "metadata": {"name": "c"}, "spec": {"agent": rules}}).encode()
     if is_valid:
-        assert compile_contract(text, version).version == compiled(document_of(text), version).version
+        assert compile_contract(text).version == compiled(document_of(text), version).version
         return
-    with pytest.raises(ContractError, match="site fold 3" if version < 3 else "spec.agent"):
-        compile_contract(text, version)
+    if version >= 3:  # Only the verifier knows older versions.
+        with pytest.raises(ContractError, match=r"spec\.agent"):
+            compile_contract(text)
     with pytest.raises(ValueError, match=r"\w"):
         compiled(document_of(text), version)
 

@@ -8,7 +8,7 @@ from random import Random
 import jsonschema_rs
 import pytest
 
-from finality.core.contracts.contract import ContractError, compile_contract, contract_of_tree, version_faults
+from finality.core.contracts.contract import ContractError, compile_contract, contract_of_tree
 from finality.core.contracts.json_schema import contract_schemas
 from finality.features.contracts.admission import faults_alone
 from finality.verify.refold.requirements.contracts import compiled
@@ -53,7 +53,7 @@ def problems(expect, **spec):
 )
 def test_other_spellings_of_five_fields_have_the_same_version_and_work_on_fold_version_2(written, stored):
     made = contract({"expect": written})
-    assert made.version == contract({"expect": stored}).version == compile_contract(made.document, 2).version
+    assert made.version == contract({"expect": stored}).version == compiled(document_of(made.document), 2).version
     assert json.loads(made.document)["spec"]["expect"] == {"zone": "UTC", "grace": "5m"} | stored
     assert SCHEMA.is_valid(tree({"expect": written}))
 
@@ -76,7 +76,8 @@ def test_newer_forms_are_valid_and_need_fold_version_3(expect):
     made = contract({"expect": expect})
     assert problems(expect) == []
     assert SCHEMA.is_valid(json.loads(made.document))
-    assert "finality site fold 3" in version_faults(made, 2)[0].render()
+    with pytest.raises(ValueError, match="version 3"):
+        compiled(document_of(made.document), 2)
 
 
 def version_by(read, error):
@@ -112,9 +113,8 @@ def test_both_folds_accept_the_same_schedules():
         for key, value in dice.sample(pairs, dice.randrange(3)):
             expect[key] = dice.choice([value, value, dice.choice(odd)])
         data = json.dumps(tree({"expect": expect} | dice.choice([{}, {}, {"deadline": "1h"}]))).encode()
-        fold = dice.choice((1, 2, 3, 3, 3))
-        first = version_by(lambda: compile_contract(data, fold), ContractError)  # noqa: B023
-        assert first == version_by(lambda: compiled(document_of(data), fold), ValueError), (data, fold)  # noqa: B023
+        first = version_by(lambda: compile_contract(data), ContractError)  # noqa: B023
+        assert first == version_by(lambda: compiled(document_of(data)), ValueError), data  # noqa: B023
         accepted += first is not None
     assert 120 < accepted < 480
 

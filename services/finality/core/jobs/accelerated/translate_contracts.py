@@ -17,13 +17,20 @@ _PLAIN = re.compile(r"[ !#-\[\]-~]*")  # printable ASCII that JSON does not esca
 _LARGEST = 2**126
 
 
+class Comparison(NamedTuple):
+    """One bound of a metric. Its limit is `digits / 10^places`."""
+
+    comparator: str
+    digits: int
+    places: int
+
+
 class Requirement(NamedTuple):
-    """One item of a contract. Its limit is `digits / 10^places`. Only metrics have a comparator and a unit."""
+    """One item of a contract. A metric has `bounds` and a unit, and any other item has a `limit`."""
 
     item: str
-    digits: int
-    places: int = 0
-    comparator: str = ""
+    limit: int = 0
+    bounds: tuple[Comparison, ...] = ()
     unit: str = ""
 
 
@@ -81,14 +88,17 @@ def _shape_of(contract: Contract) -> Shape | None:
     requirements = []
     for item, group, name in contract.items:
         if group == "metrics":
-            bound = contract.bounds[name]
-            requirements.append(Requirement(item, *bound.limit, bound.comparator, bound.base))
+            metric = contract.bounds[name]
+            bounds = tuple(Comparison(bound.comparator, *bound.limit) for bound in metric.bounds)
+            if any(abs(bound.digits) > _LARGEST for bound in bounds):
+                return None
+            requirements.append(Requirement(item, bounds=bounds, unit=metric.base))
         elif (limit := limits.get(item)) is not None:
             requirements.append(Requirement(item, limit))
         else:
             return None
     is_plain = _PLAIN.fullmatch("".join((contract.name, *contract.expected)))
-    if contract.has_special_rules or not is_plain or any(abs(one.digits) > _LARGEST for one in requirements):
+    if contract.has_special_rules or not is_plain:
         return None
     return Shape(
         contract.name,

@@ -16,7 +16,14 @@ from finality.core.cel import Predicate, compile_predicate
 from finality.verify.refold.hashing import canonical
 from finality.verify.refold.parse_events import ENDED
 from finality.verify.refold.requirements.across_runs import check_terms, terms_of
-from finality.verify.refold.requirements.quantities import TEN_YEARS, Bound, duration, read_bound, short_time
+from finality.verify.refold.requirements.quantities import (
+    TEN_YEARS,
+    VERSION_7_UNITS,
+    Bound,
+    duration,
+    read_bound,
+    short_time,
+)
 from finality.verify.refold.requirements.schedules import check_schedule
 from finality.verify.refold.requirements.select_contract import most_specific, rank_of
 from finality.verify.refold.strict_json import (
@@ -84,6 +91,17 @@ def _bound(value: Any) -> str:
     return read_bound(text).text
 
 
+def _bounds(value: Any) -> Any:
+    if isinstance(value, str):
+        return _bound(value)
+    texts = list_of(_bound)(value)
+    if not 1 <= len(texts) <= 4:
+        raise BadJson("has no bound, or too many")
+    if len({read_bound(text).base for text in texts} - {""}) > 1:
+        raise BadJson("has bounds with different base units")
+    return texts
+
+
 def _at_most(count: int, shape: Shape) -> Shape:
     def check(value: Any) -> Any:
         found = shape(value)
@@ -135,7 +153,7 @@ _SELECTOR = _level(
     },
     {"labels": {}},
 )
-_TARGET = _level({}, {"phase": _phases, "metrics": _map(_plain, _bound, 32)}, {"phase": "SUCCEEDED", "metrics": {}})
+_TARGET = _level({}, {"phase": _phases, "metrics": _map(_plain, _bounds, 32)}, {"phase": "SUCCEEDED", "metrics": {}})
 _LIMITS = _level({}, {"runTime": _longer, "latency": _longer, "retries": _between(0, 1_000_000)}, {})
 _ORDERING = _level(
     {},
@@ -305,8 +323,9 @@ class Contract:
         self.cascade = "cascade" in spec
         self.follows: bool = spec["follow"] == "latest"
         self.lease = duration(spec["jobLease"]["ttl"]) if "jobLease" in spec else None
-        self.bounds: dict[str, Bound] = {
-            name: read_bound(text) for name, text in spec["targetState"]["metrics"].items()
+        self.bounds: dict[str, list[Bound]] = {
+            name: [read_bound(text) for text in ([written] if isinstance(written, str) else written)]
+            for name, written in spec["targetState"]["metrics"].items()
         }
         self.predicates = predicates
         self.compensations: list[dict[str, Any]] = [
@@ -329,7 +348,8 @@ class Contract:
             items["finishBy"] = "{finishBy} {zone}".format_map(self.spec["expect"])
         if self.stages:
             items["stage"] = self.stages[-1]
-        items |= {f"metrics.{name}": bound.text for name, bound in self.bounds.items()}
+        for name, bounds in self.bounds.items():
+            items[f"metrics.{name}"] = " and ".join(bound.text for bound in bounds)
         items |= {f"predicates.{name}": predicate.source for name, predicate in self.predicates.items()}
         return items
 
@@ -349,25 +369,31 @@ def _ns(text: str | None) -> int | None:
     return duration(text) if text is not None else None
 
 
-def compiled(tree: Any, version: int = 6) -> Contract:
-    """Compile a contract from the result of `document_of` under a fold version. Raises ValueError."""
+def compiled(tree: Any, version: int = 7) -> Contract:
+    """Compile a contract from the result of `document_of` under a fold version. Raises ValueError.
+
+    A site that has not switched yet shows users the message about a feature that its version lacks.
+    """
     document = _DOCUMENT(last_of_equals(tree))
     spec = document["spec"]
     if "expect" in spec and version < 2:
-        raise BadJson("this version of the fold expects no runs")
+        raise BadJson("expect needs fold version 2")
     if "expect" in spec:
         check_schedule(spec, version)
     if version < 3 and ("alerts" in spec or "agent" in spec or "series" in spec["selector"]):
-        raise BadJson("this version of the fold does not know the field")
+        raise BadJson("alerts, agent and selector.series need fold version 3")
     lists = [value for value in (spec.get("splitBy"), spec["targetState"]["phase"]) if isinstance(value, list)]
     if version < 4 and (lists or "instance" in spec["selector"] or spec.get("expect", {}).keys() & {"per", "reports"}):
-        raise BadJson("the field needs fold version 4")
+        raise BadJson("splitBy, a list of phases, selector.instance, per and reports need fold version 4")
     if version < 4 and spec.keys() & _PROFILE.keys():
-        raise BadJson("the description of a series needs fold version 4")
+        raise BadJson("owner, description, runbook and severity need fold version 4")
     if version < 5 and "pingId" in spec:
-        raise BadJson("the field needs fold version 5")
-    if version >= 5 and spec.get("splitBy") == []:
+        raise BadJson("pingId needs fold version 5")
+    if spec.get("splitBy") == []:
+        if version < 5:
+            raise BadJson("an empty splitBy needs fold version 5")
         lists.remove([])
+    _check_bounds(spec["targetState"]["metrics"], version)
     if not all(0 < len(items) == len(set(items)) for items in lists):
         raise BadJson("a list is empty or repeats an item")
     check_terms(spec, len(canonical(document)), version)
@@ -392,6 +418,16 @@ def compiled(tree: Any, version: int = 6) -> Contract:
     if any(len(set(items)) < len(items) for items in rows):
         raise BadJson("something is named twice")
     return Contract(document, predicates)
+
+
+def _check_bounds(metrics: dict[str, Any], version: int) -> None:
+    for name, written in metrics.items() if version < 7 else ():
+        if isinstance(written, list):
+            raise BadJson(f"the list of bounds of the metric {name} needs fold version 7")
+        if (unit := written.split()[-1]) in VERSION_7_UNITS:
+            raise BadJson(f"the unit {unit} of the metric {name} needs fold version 7")
+    if sum(len(written) if isinstance(written, list) else 1 for written in metrics.values()) > 32:
+        raise BadJson("the bounds do not fit into an entry")
 
 
 def built_in(tenant: str, settle: int) -> Contract:

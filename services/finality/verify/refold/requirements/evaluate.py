@@ -9,7 +9,7 @@ from finality.core.cel import Facts
 from finality.verify.refold.job_state import CASCADED, EXPIRED, LEASE_LOST, OWN_LIMITS, Job
 from finality.verify.refold.merge_events import Evidence
 from finality.verify.refold.requirements.contracts import Contract
-from finality.verify.refold.requirements.quantities import short_time
+from finality.verify.refold.requirements.quantities import Bound, short_number, short_time
 from finality.verify.refold.requirements.schedules import FINISH, finish_at, finish_found
 
 _PREDICATE = {
@@ -64,8 +64,8 @@ def judge(
         pairs["finishBy"] = finish_found(finish_of(seen), seen.end)
     if contract.stages:
         pairs["stage"] = (stages[-1] if stages else "NONE", "" if len(stages) == len(contract.stages) else "UNMET")
-    for metric, bound in contract.bounds.items():
-        pairs["metrics." + metric] = _metric(bound, seen.metrics.get(metric))
+    for metric, bounds in contract.bounds.items():
+        pairs["metrics." + metric] = _metric(bounds, seen.metrics.get(metric))
     if contract.predicates:
         facts = _facts(seen, created, labels, name, fenced)
         for title, predicate in contract.predicates.items():
@@ -91,7 +91,15 @@ def judge_job(job: Job) -> Judgement:
         values = shown.get("labels", {}) | job.label_values
         labels = {key: text for key, text in values.items() if text is not None}
         name = shown.get("name", "")
-    return judge(job.contract, job.evidence, labels, name, LEASE_LOST in job.flags, job.findings, job.is_v4)
+    found = judge(job.contract, job.evidence, labels, name, LEASE_LOST in job.flags, job.findings, job.is_v4)
+    if _owes_nothing(job):
+        found.delta.clear()
+    return found
+
+
+def _owes_nothing(job: Job) -> bool:
+    """Whether the job is an accepted skip, to which no other requirement applies."""
+    return job.is_v7 and _phase(job.contract, job.evidence) == ("SKIPPED", "")
 
 
 def finish_of(seen: Evidence) -> int | None:
@@ -126,6 +134,8 @@ def outcome_of(job: Job, delta: dict[str, str], flags: set[int]) -> str:
         return "EXPIRED" if EXPIRED in flags and not contradictory else "UNPROVEN"
     if contradictory:
         return "UNPROVEN"
+    if _owes_nothing(job):
+        return "SATISFIED"
     limit = contract.deadline
     took = None if seen.end is None or job.begun is None else seen.end - job.begun
     finish = finish_of(seen) if "finishBy" in contract.expected else None
@@ -165,7 +175,7 @@ def _length(limit: int, begin: int | None, end: int | None) -> tuple[str, str]:
     return (short_time(length), "" if length <= limit else "UNMET")
 
 
-def _metric(bound: Any, known: tuple[Any, str, bool] | None) -> tuple[str, str]:
+def _metric(bounds: list[Bound], known: tuple[Any, str, bool] | None) -> tuple[str, str]:
     if known is None:
         return ("MISSING", "UNKNOWN")
     _, text, contested = known
@@ -173,7 +183,8 @@ def _metric(bound: Any, known: tuple[Any, str, bool] | None) -> tuple[str, str]:
         return ("CONFLICT", "UNKNOWN")
     if text == "NaN":
         return ("UNREADABLE", "UNKNOWN")
-    return (bound.show(text), "" if bound.holds(text) else "UNMET")
+    shown = f"{short_number(text)} {max(bound.base for bound in bounds)}".rstrip()
+    return (shown, "" if all(bound.holds(text) for bound in bounds) else "UNMET")
 
 
 def _facts(seen: Evidence, created: int | None, labels: dict[str, str], name: str, fenced: bool) -> Facts:

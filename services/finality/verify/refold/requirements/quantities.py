@@ -26,7 +26,13 @@ _FACTORS = {
     "m": ("s", Fraction(60)),
     "h": ("s", Fraction(3600)),
     "d": ("s", Fraction(86_400)),
+    "kB": ("B", Fraction(1000)),
+    "MB": ("B", Fraction(1000**2)),
+    "GB": ("B", Fraction(1000**3)),
+    "TB": ("B", Fraction(1000**4)),
+    "TiB": ("B", Fraction(2**40)),
 }
+VERSION_7_UNITS = frozenset({"kB", "MB", "GB", "TB", "TiB"})
 
 
 def duration(text: str) -> int:
@@ -78,10 +84,6 @@ class Bound(NamedTuple):
         value = int(whole + fraction) * self.limit.denominator
         limit = self.limit.numerator * 10 ** len(fraction)
         return bool(_COMPARISONS[self.sign](value, limit))
-
-    def show(self, measured: str) -> str:
-        """The measured number with the base unit."""
-        return f"{short_number(measured)} {self.base}".rstrip()
 
 
 def read_bound(text: str) -> Bound:

@@ -12,6 +12,7 @@ const OTHER_RUN = { after: 'Earlier run: ', followedBy: 'Follow-up run: ', relat
 
 function judged(state, item) {
   const code = state.delta[item]
+  if (!code && item !== 'phase' && state.actual.phase === 'SKIPPED' && !Object.keys(state.delta).length) return badge('succeeded', 'Not required')
   if (!code) return badge('succeeded', 'Met')
   return state.due ? badge(code === 'UNMET' ? 'failed' : 'unproven', verdict(code)) : badge('running', 'Pending')
 }

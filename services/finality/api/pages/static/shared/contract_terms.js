@@ -19,7 +19,7 @@ export function requirements({ targetState = {}, limits = {}, deadline, predicat
   const { phase = 'SUCCEEDED', metrics = {} } = targetState
   const items = [
     element('li', {}, 'Ends as ', users([phase].flat().join(' or ').toLowerCase()), deadline ? ` within ${deadline}` : ''),
-    Object.entries(metrics).map(([name, bound]) => element('li', {}, listed({ [name]: bound }))),
+    Object.entries(metrics).map(([name, bound]) => element('li', {}, listed({ [name]: [bound].flat().join(' and ') }))),
     Object.entries(limits).map(([name, limit]) => element('li', {}, listed({ [name]: `at most ${limit}` }))),
     predicates.map((one) => element('li', {}, element('code', {}, users(one.name)), ': ', element('code', {}, users(one.cel)))), terms(rest),
   ].flat(2)

@@ -9,7 +9,7 @@ const LINE = { autocomplete: 'off', spellcheck: 'false', autocapitalize: 'off' }
 /** A checkbox with an optional value. `change` returns the value to send, or '' while the rule is as it was. */
 function rule(label, present, offered, valueLabel = '') {
   const box = element('input', { type: 'checkbox', checked: Boolean(present) })
-  const input = valueLabel ? element('input', { ...LINE, maxlength: 80, value: present || offered, 'aria-label': valueLabel }) : null
+  const input = valueLabel ? element('input', { ...LINE, maxlength: 240, value: present || offered, 'aria-label': valueLabel }) : null
   input?.addEventListener('input', () => (box.checked = Boolean(input.value.trim())))
   return {
     row: element('li', {}, element('label', {}, box, element('span', {}, label)), input),
@@ -20,8 +20,15 @@ function rule(label, present, offered, valueLabel = '') {
   }
 }
 
-/** Reads a text such as `rows >= 100, errors == 0`. The API explains what is wrong with a bound. */
-const boundsIn = (text) => text.split(',').filter((part) => part.trim()).map((part) => /^\s*([^\s<>=!≤≥≠]*)(.*)$/.exec(part).slice(1))
+/** Reads a text such as `rows >= 100, rows < 900, errors == 0`. The API explains what is wrong with a bound. */
+function boundsIn(text) {
+  const bounds = new Map()
+  for (const part of text.split(',').filter((one) => one.trim())) {
+    const [, name, bound] = /^\s*([^\s<>=!≤≥≠]*)(.*)$/.exec(part)
+    bounds.set(name, bounds.has(name) ? `${bounds.get(name)} and ${bound}` : bound)
+  }
+  return bounds
+}
 
 /**
  * `show` lists the rules that a proposal has, switched on, and those that it offers, switched off. `values` returns the

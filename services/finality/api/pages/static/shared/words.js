@@ -151,6 +151,8 @@ export const verdict = (code) => VERDICTS[code] ?? code
 const NAMES = { phase: 'Result', runTime: 'Run time', latency: 'Total time', deadline: 'Deadline', finishBy: 'Finish time', retries: 'Retries' }
 const KINDS = { metrics: '', after: 'After ', followedBy: 'Followed by ', relative: 'Usual ', predicates: 'Condition ' }
 const SIGNS = { '<=': 'at most', '>=': 'at least', '<': 'less than', '>': 'more than', '==': 'exactly', '!=': 'not' }
+const SIGN = /([<>]=?|[=!]=) ?/g
+const FIRST_SIGN = /^([<>]=?|[=!]=) ?/
 const CODES = { SATISFIED: 'succeeded', VIOLATED: 'failed', EXPIRED: 'timed out', UNPROVEN: 'result unknown' }
 
 /** Such as "Run time" for runTime, or "rows" for metrics.rows. */
@@ -166,7 +168,7 @@ function withoutCodes(item, text) {
 }
 
 /** What a requirement asks for, such as "at most 1 h". */
-export const requiredValue = (item, expected) => withoutCodes(item, required(expected)).replace(/^([<>]=?|[=!]=) ?/, (_, sign) => `${SIGNS[sign]} `)
+export const requiredValue = (item, expected) => withoutCodes(item, required(expected)).replace(item.startsWith('metrics.') ? SIGN : FIRST_SIGN, (_, sign) => `${SIGNS[sign]} `)
 
 /** The value that a run had. */
 export const actualValue = (item, actual, expected) => (actual === undefined ? 'unknown' : withoutCodes(item, found(actual, expected)))
