@@ -15,6 +15,7 @@ from finality.verify.refold import Refold
 from finality.verify.refolded_state import RefoldedState
 from support.histories.drawn import HOME
 from support.histories.every_generator import histories_of
+from support.histories.history_writer import HistoryWriter
 
 pytestmark = pytest.mark.slow
 
@@ -47,3 +48,21 @@ def test_both_implementations_agree_across_the_switch(seed, first):
         assert isinstance(state, EarlierState) == (state.fold_version < 7 and first < 6), name
         switched += state.fold_version == 7
     assert switched >= 5
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_both_implementations_agree_on_accepted_skips_and_lists_of_bounds(seed):
+    outcomes = []
+    for own_seed in range(seed, seed + 4):
+        for name, history in histories_of(own_seed, 7).items():
+            if "skips and bounds" in name:
+                compare(name, history)
+                with python_alone():
+                    compare(name, history)
+                writer = HistoryWriter(history.genesis)
+                for record in history.records:
+                    writer.append(record)
+                outcomes += [entry for entry in writer.entries if "outcome" in entry]
+    skips = [entry for entry in outcomes if (entry["phase"], entry["outcome"]) == ("SKIPPED", "SATISFIED")]
+    assert any("MISSING" in entry["actual"].values() for entry in skips)
+    assert any(" and " in entry["expected"].get("metrics.rows", "") for entry in outcomes)

@@ -12,6 +12,7 @@ from support.histories.drawn import HistoryOptions, drawn_history
 from support.histories.history_writer import HistoryWriter
 from support.histories.retried_runs import crowded_event, retried_history
 from support.histories.rollouts import rollout_history
+from support.histories.skips_and_bounds import with_skips_and_bounds
 from support.histories.timed_runs import timed_history
 
 
@@ -30,6 +31,9 @@ def histories_of(seed, version, first=None):
     found["retried"] = retried_history(seed, 200, mode, version, first)[0]
     found["crowded"] = timed_history(seed, 50, mode, version, first, retried_runs.contract, crowded_event)[0]
     found["scheduled"] = scheduled_history(seed, 150, version, first)
+    if version >= 6:  # Version 6 must reject the new bounds, and must not satisfy the skips.
+        for name in ("drawn", "plain", "timed", "retried", "scheduled"):
+            found[f"{name} with skips and bounds"] = with_skips_and_bounds(found[name], Random(seed))
     return {f"{name}, seed {seed}, from version {start} to {version}": one for name, one in found.items()}
 
 

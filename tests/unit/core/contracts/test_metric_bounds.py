@@ -113,6 +113,7 @@ def test_the_readers_show_every_bound():
 
 
 def test_the_editor_keeps_and_writes_lists():
-    contract = edited(compile_contract(document(bytes=RANGE)), Given(metrics={"rows": "> 0 and < 9"}), [])
+    given = Given(zone="", metrics={"rows": "> 0 and < 9"})
+    contract = edited(compile_contract(document(bytes=RANGE)), given, [])
     metrics = json.loads(contract.document)["spec"]["targetState"]["metrics"]
     assert metrics == {"bytes": [">= 1 MB", "<= 2 GB"], "rows": ["> 0", "< 9"]}

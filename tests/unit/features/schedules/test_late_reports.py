@@ -177,3 +177,24 @@ def test_a_run_that_a_late_report_displaces_gets_the_older_missed_slot(watched, 
     site.send_events(punctual("late", MIDNIGHT + 2 * HOUR))
 
     assert slots_of(site, displaced) == [MIDNIGHT + HOUR]
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize("is_accepted", [False, True])
+def test_an_accepted_skip_fills_the_slot_that_it_names_after_the_grace_period(watched, restarts, is_accepted):
+    target = {"phase": ["SUCCEEDED", "SKIPPED" if is_accepted else "CANCELLED"]}
+    site = watched(db={"expect": {"cron": "0 * * * *", "grace": "15m"}, "targetState": target, "deadline": "20m"})
+    slot = MIDNIGHT + HOUR
+    reported = slot + 38 * MINUTE
+    site.until(reported)
+    if restarts:
+        site.restart_schedules()
+    _, skip = run("db", "skipped", reported, reported, "SKIPPED", slot=str(slot))
+    del skip["start"]
+
+    site.send_events([skip])
+    site.wait(2 * MINUTE)
+
+    _, status, report = alerts_status_and_report(site)
+    assert status == ("ok" if is_accepted else "failing")
+    assert report == (["met"] if is_accepted else ["missed"])

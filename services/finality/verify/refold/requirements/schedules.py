@@ -24,7 +24,7 @@ def check_schedule(spec: dict[str, Any], version: int) -> None:
         or len(expect["cron"]) > 200
         or not re.fullmatch(f"{_FIELD}( {_FIELD}){{4}}", expect["cron"])
     ):
-        raise BadJson("this version of the fold knows only five cron fields")
+        raise BadJson("a schedule with more than five cron fields, a zone and a grace period needs fold version 3")
 
 
 def finish_at(text: str | None) -> int | None:
