@@ -103,12 +103,12 @@ def derived_slots(base: Database, place: _Place) -> dict[str, int]:
     sql = f"select job, verdict from verdicts {_OWN} and until is not null order by until desc limit {_MAX_LISTED}"
     rows = base.execute(sql, place).fetchall()
     followers = base.execute(f"select verdict from verdicts where lead in ({sql_list(job for job, _ in rows)})")
-    starts = {late.partner: late.execution.first_start for late in (decode_verdict(text) for (text,) in followers)}
+    runs = {late.partner: late.execution for late in (decode_verdict(text) for (text,) in followers)}
     found = {}
     for verdict in (decode_verdict(text) for _, text in rows):
         own = verdict.execution
         if own.empty_slot is not None and not own.request:
-            is_filled = verdict.is_void or starts.get(own.job, LATEST) <= own.empty_slot.closes
+            is_filled = verdict.is_void or (own.job in runs and runs[own.job].is_punctual_for(own.empty_slot))
             found[own.job] = 0 if is_filled else verdict.moved_slot or own.slot
     return found
 

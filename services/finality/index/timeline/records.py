@@ -89,6 +89,11 @@ class Execution(msgspec.Struct, frozen=True, array_like=True, gc=False):
         None  # For a placeholder, a run that starts outside this time has another slot.
     )
     successes: tuple[int, ...] = ()  # when it ended in its target phase, whatever else it has missed
+    is_accepted_skip: bool = False
+
+    def is_punctual_for(self, slot: EmptySlot) -> bool:
+        """Whether the run was in time for a missed slot that it belongs to. An accepted skip had nothing to start."""
+        return self.first_start <= slot.closes or self.is_accepted_skip
 
 
 class MissFacts(NamedTuple):

@@ -86,7 +86,7 @@ def judge_slot(slot: Execution, late: Execution) -> tuple[Verdict, Verdict]:
     assert slot.empty_slot is not None
     of_slot = judge(slot)
     of_late = judge(late)
-    is_punctual = late.first_start <= slot.empty_slot.closes
+    is_punctual = late.is_punctual_for(slot.empty_slot)
     make_up = of_slot.success
     failure = Verdict(late, of_late.category, partner=slot.job).miss
     is_made_up = make_up is not None and failure is not None and recovers(make_up, failure)

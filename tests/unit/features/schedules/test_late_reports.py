@@ -197,4 +197,4 @@ def test_an_accepted_skip_fills_the_slot_that_it_names_after_the_grace_period(wa
 
     _, status, report = alerts_status_and_report(site)
     assert status == ("ok" if is_accepted else "failing")
-    assert report == (["met"] if is_accepted else ["missed"])
+    assert report == (["repaired"] if is_accepted else ["missed"])

@@ -79,6 +79,7 @@ def execution_of(entries: Sequence[StoredRun], contract_of: ContractOf = lambda 
         interval=facts.interval_ns if facts and last_run else 0,
         own_starts=_own_starts(entries[0]) if is_placeholder else None,
         successes=_successes(last),
+        is_accepted_skip=last.phase == "SKIPPED" and last.outcome == "SATISFIED",
     )
 
 

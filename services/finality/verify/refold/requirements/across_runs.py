@@ -34,6 +34,10 @@ def check_terms(spec: dict[str, Any], size: int, version: int) -> None:
 
     `size` is the canonical contract's size in bytes.
     """
+    if version < 3 and spec.keys() & {"relative", "after", "followedBy", "objective"}:
+        raise BadJson("relative, after, followedBy and objective need fold version 3")
+    if version < 4 and any("tenant" in row for row in spec.get("after", ())):
+        raise BadJson("the tenant of an upstream series needs fold version 4")
     relative = spec.get("relative", {}).values()
     after = spec.get("after", [])
     followed = spec.get("followedBy", [])
@@ -42,8 +46,6 @@ def check_terms(spec: dict[str, Any], size: int, version: int) -> None:
             compile_predicate(row["when"])
     count = len(relative) + len(after) + len(followed)
     wrong = [
-        version < 4 and any("tenant" in row for row in after),
-        version < 3 and spec.keys() & {"relative", "after", "followedBy", "objective"},
         any(not row.keys() & {"atMost", "atLeast"} for row in relative),
         any(row["of"] == "previous" and row.keys() & {"last", "minRuns"} for row in relative),
         any(row.get("minRuns", 1) > row.get("last", 10) for row in relative),
