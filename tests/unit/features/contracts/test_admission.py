@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import json
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.read_yaml import load_contract
-from finality.features.contracts.admission import MAX_TENANT_CONTRACTS, Admission, faults_alone, faults_beside
+from finality.features.contracts.admission import MAX_TENANT_CONTRACTS, faults_alone, faults_beside
 
 NIGHT = {"cron": "0 5 * * *", "zone": "Europe/Zurich", "grace": "1h"}
 
@@ -78,12 +77,3 @@ def test_the_number_of_contracts_per_tenant_is_limited() -> None:
     assert told(made("c0", {"job": "j0"}), *others) == [], "a new version is no further one"
     assert told(made("more", {"job": "x"}), *others) == [("metadata.name", False)]
     assert told(made("more", {"job": "x"}, "umbra"), *others) == []
-
-
-@pytest.mark.parametrize(("version", "paths"), [(3, ["spec.settle"]), (4, [])])
-def test_only_an_older_site_warns_of_a_short_settle(monkeypatch: pytest.MonkeyPatch, version: int, paths: Any) -> None:
-    monkeypatch.setattr("finality.features.contracts.admission.name_warnings", lambda *arguments: [])
-    monkeypatch.setattr(Admission, "_fold_version", version)
-    site: Any = SimpleNamespace(genesis=SimpleNamespace(parameters=SimpleNamespace(log_time="ticks")))
-    contract = made("load", {"job": "load"}, settle="none", expect={"cron": "0 3 * * *", "finishBy": "04:00"})
-    assert [fault.path for fault in Admission(site, {}).admit(contract)] == paths

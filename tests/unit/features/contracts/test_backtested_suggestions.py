@@ -76,7 +76,8 @@ def test_skipped_runs_are_allowed_only_where_the_history_has_them(tmp_path):
     runs = [run(n, metrics={"rows": str(900 + n)}) for n in range(14)]
     assert list(suggested(tmp_path, runs)["s"]["targetState"]) == ["metrics"]
     found = suggested(tmp_path, [*runs, run(14, took=0, phase="SKIPPED")])["s"]
-    assert found["targetState"] == {"phase": ["SUCCEEDED", "SKIPPED"]}
+    assert found["targetState"] == {"phase": ["SUCCEEDED", "SKIPPED"], "metrics": {"rows": ">= 810"}}
+    assert found["limits"] == suggested(tmp_path, runs)["s"]["limits"]
     assert found["flagged"] == 0
 
 
