@@ -258,7 +258,7 @@ def test_the_api_is_not_ready_until_the_index_has_caught_up(site: Site, tmp_path
 def aged(request: pytest.FixtureRequest, site: Site, tmp_path: Path) -> Iterator[JobIndex]:
     """An index on a log that has lost its first 20 days."""
     if request.param == "outdated":
-        with index_in(tmp_path) as index, patch.object(follow_log, "_RECORDS", 3):
+        with index_in(tmp_path) as index, patch.object(follow_log, "_RECORDS", 2):
             index.step()
             assert days_in(index) == []
     site.cut_before(20)

@@ -11,10 +11,9 @@ from typing import NamedTuple
 from finality.core.errors import FinalityError
 from finality.core.log.genesis import FOLD_VERSION, Voters
 from finality.core.partition_slots import slot_of
+from finality.site.changes.fold_switch import FIRST_ACCEPTING_VERSION
 from finality.site.changes.process_reports import ProcessReport, processes_of
 from finality.site.open_site import OpenSite, open_site
-
-_FIRST_POSTPONABLE = 4  # Ingest waits for the switch at a site with an earlier version.
 
 
 class Obstacle(NamedTuple):
@@ -49,7 +48,7 @@ def readiness_of(site: OpenSite, rules: Sequence[Voters], now_ms: int) -> Readin
 
 def is_postponed(fold: int, reports: Iterable[ProcessReport]) -> bool:
     """Whether any process postpones the automatic switch of a site that has this fold version."""
-    return _FIRST_POSTPONABLE <= fold < FOLD_VERSION and any(row.postpones_fold_switch for row in reports)
+    return FIRST_ACCEPTING_VERSION <= fold < FOLD_VERSION and any(row.postpones_fold_switch for row in reports)
 
 
 def _obstacles(rule: Voters, reports: Sequence[ProcessReport], partitions: int) -> list[Obstacle]:

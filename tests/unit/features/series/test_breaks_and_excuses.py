@@ -3,6 +3,7 @@
 import pytest
 
 from finality.core.errors import UsageError
+from finality.core.jobs.ageing.eviction import evict_old_jobs
 from finality.features.schedules.expected_runs import outlook
 from finality.features.series.editor import Editor
 from finality.features.series.overview import Selection
@@ -205,7 +206,7 @@ def test_an_excuse_does_not_cover_a_new_run_with_the_same_key(watched):
     site.sent()
     site.wait(32 * DAY)
     site.wait(32 * DAY)
-    site.parts[0].fold.state.forget()
+    evict_old_jobs(site.parts[0].fold.state)
     site.sent()
     new = site.end({"job": old.job, "series": "db", "name": "db"}, "FAILED")
     assert new.kind == "outcome"
