@@ -194,14 +194,16 @@ def test_bounds_agree(text: str, measured: str) -> None:
     """Taken or refused alike, the same text, and the same answer about a measurement."""
     results: list[object] = []
     try:
-        bound = quantity.parse_bound(text)
+        bound = quantity.parse_bounds([text])
         number = quantity.parse_number(measured)
         results.append((bound.text, bound.holds(number), bound.show(number)))
     except ValueError:
         results.append(None)
     try:
         other = quantities.read_bound(text)
-        results.append((other.text, other.holds(measured), other.show(measured)))
+        results.append(
+            (other.text, other.holds(measured), f"{quantities.short_number(measured)} {other.base}".rstrip())
+        )
     except ValueError:
         results.append(None)
     assert results[0] == results[1]
