@@ -201,9 +201,8 @@ def test_bounds_agree(text: str, measured: str) -> None:
         results.append(None)
     try:
         other = quantities.read_bound(text)
-        results.append(
-            (other.text, other.holds(measured), f"{quantities.short_number(measured)} {other.base}".rstrip())
-        )
+        shown = f"{quantities.short_number(measured)} {other.base}".rstrip()
+        results.append((other.text, other.holds(measured), shown))
     except ValueError:
         results.append(None)
     assert results[0] == results[1]
