@@ -130,7 +130,7 @@ def doubtful(browser: Browser, base: str) -> list[str]:
         visitor.open("/")
         expect(visitor.page.locator("#health .failed")).to_be_visible()
         expect(visitor.page.locator("#content .notice")).to_contain_text("settings")
-    visitor.control(answers={"/summary": summary | {"has_receivers": False}})
+    visitor.control(answers={"/summary": summary | {"not_told": "nobody would be told of a miss"}})
     visitor.open("/")
     expect(visitor.page.get_by_text("No alert receiver is configured")).to_be_visible()
     return visitor.wrong

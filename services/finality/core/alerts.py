@@ -55,6 +55,7 @@ FAILURE_NAMES = (
 # Self-monitoring raises these. They also travel as a `Failure`.
 MONITOR_NAMES = (
     "COMPONENT_STOPPED",
+    "DEAD_LETTERS",
     "HEARTBEAT_FAILING",
     "KAFKA_UNREACHABLE",
     "LOG_TIME_HELD",

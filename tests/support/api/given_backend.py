@@ -23,6 +23,7 @@ from finality.core.log.commands import CommandRecord
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.note_collections import Write
 from finality.core.results.dead_letter import Letter, SourceOffset
+from finality.features.alerts.last_resort import who_is_not_told
 from finality.features.contracts.apply import Applied, Stored
 from finality.features.rollouts.commands import Build
 from finality.features.rollouts.rollout_state import Ledger, Standing
@@ -84,6 +85,10 @@ class Given(ServedBackend):
     def opened(self) -> OpenSite:
         """Raise `UsageError`, because this backend has no site to open."""
         read_only()
+
+    def not_told(self) -> str:
+        """See `ServerBackend`."""
+        return "" if self._parts.has_receivers() else who_is_not_told({})
 
     def has_receivers(self) -> bool:
         """See `ServedBackend`."""

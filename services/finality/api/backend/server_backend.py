@@ -29,7 +29,7 @@ from finality.core.errors import Retry
 from finality.core.names import Names
 from finality.core.notes import Notes
 from finality.features.placement.decision_documents import Placement
-from finality.features.self_monitoring.monitor_liveness import PRESENCES, has_receivers
+from finality.features.self_monitoring.monitor_liveness import PRESENCES, has_receivers, not_told
 from finality.host.shared_resources import Shared
 from finality.index.redacting_reader import RedactingReader
 from finality.kafka.client.connection import KafkaSettings
@@ -83,6 +83,10 @@ class ServedBackend(Backend):
     def has_receivers(self) -> bool:
         """Return whether job alerts have a receiver, here or in the configuration of a validator."""
         return has_receivers(self.settings.alerts, self.notes.records, self.now_ns())
+
+    def not_told(self) -> str:
+        """Return a warning if a miss or a system alert could reach nobody, or else ""."""
+        return not_told(self.settings.alerts, self.notes.records, self.now_ns())
 
     def placements(self, key: str, began_ns: int) -> list[Placement]:
         """See `Backend`."""

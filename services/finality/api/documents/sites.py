@@ -78,6 +78,7 @@ class Summary(msgspec.Struct, kw_only=True):
     - `sites`: empty while their status is unavailable. `alerts` is then unknown too.
     - `behind`: the age in seconds of the newest certified entry in this response, or null if there is none.
     - `has_receivers`: whether a receiver is configured.
+    - `not_told`: a warning if a miss or a system alert could reach nobody, or else "".
     - `report_rejected`: when the site last rejected a report because of its credentials, to the minute, or "" if it
       has not done so in the last 24 hours.
     """
@@ -93,6 +94,7 @@ class Summary(msgspec.Struct, kw_only=True):
     unproven: int = 0
     has_receivers: bool = True
     report_rejected: str = ""
+    not_told: str = ""
 
 
 class BrokenContract(msgspec.Struct, kw_only=True):

@@ -167,7 +167,10 @@ def apply_monitor(
         raise UsageError(f"{cause}, so nothing was applied; review it again")
     (stored,) = store_contracts(caller, backend, [contract], lambda fault: monitor.remarks.append(fault.render()))
     subject = Subject(monitor.tenant, "series", backend.notes.series.aliases.current(monitor.tenant, name))
-    editor_for(backend, "").notify(subject, monitor.notify, backend.settings.alerts.receivers)
+    if monitor.notify:
+        editor_for(backend, "").notify(subject, monitor.notify, backend.settings.alerts.receivers)
+    else:  # An empty field of this form does not decline the last resort.
+        editor_for(backend, "").store_destinations(subject, ())
     record_monitor(backend.notes.records, old, contract, backend.now_ns(), backend.notes.write)
     if wait and len(backend.commands.wait(stored.place, wait)) < backend.commands.partitions:
         raise DependencyError(
@@ -216,6 +219,7 @@ def _plan(
         advice = "add --update to change it" if _own_contracts(applied, name) == [existing] else "edit that contract"
         raise UsageError(f"the series {name[:80]!r} already has the contract {existing.name}; {advice}")
     routing = overview.routing(tenant, name, row, contract=proposal.contract, destinations={subject: tuple(chosen)})
+    routing = routing._replace(has_declined=destinations.has_declined(backend.notes.records, subject, backend.now_ns()))
     audience = [] if overview.notifies_no_one(routing) else _audience(backend, routing)
     monitor = _describe_monitor(backend, proposal, chosen, audience, has_run=row is not None)
     if edited is not None:

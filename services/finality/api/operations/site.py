@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Any, cast
 
 from finality.api.backend.backend import Backend
@@ -10,6 +11,8 @@ from finality.api.declarations import site as declared
 from finality.api.declarations.site import AuditTrail, SiteStatus
 from finality.api.operations.caller import Caller, implements
 from finality.clock import NS_PER_MS, moment_of
+from finality.core.errors import FinalityError
+from finality.features.self_monitoring.monitor_liveness import not_told
 from finality.site.audit.trail import Trail
 from finality.site.status_lines import ACCESS_DENIED, is_access_denied
 
@@ -37,7 +40,7 @@ def show_site_status(
     caller: Caller, backend: Backend, name: str = "", *, freshness: Freshness = Freshness.LATEST
 ) -> list[SiteStatus]:
     """Return the status of one site or of all, without the details that a team must not see."""
-    statuses = backend.status.sites(name, freshness)
+    statuses = [_with_audience_warning(backend, status) for status in backend.status.sites(name, freshness)]
     return cast(list[SiteStatus], statuses if caller.tenants is None else list(map(_without_details, statuses)))
 
 
@@ -66,6 +69,15 @@ def list_changes(
         if by in row.by and row.at >= since_ms
     ]
     return AuditTrail([row.scrubbed() for row in found[:limit]], len(found), backend.status.unreachable_sites())
+
+
+def _with_audience_warning(backend: Backend, status: dict[str, Any]) -> dict[str, Any]:
+    """Warn at the active site if alerts could reach nobody. The rest of the status must not depend on the notes."""
+    if status["role"] == "active" and not status["unreachable"]:
+        with suppress(FinalityError):
+            if warning := not_told(backend.settings.alerts, backend.notes.of_this_site(), backend.now_ns()):
+                return status | {"warnings": [*status.get("warnings", ()), warning]}
+    return status
 
 
 def _without_details(status: dict[str, Any]) -> dict[str, Any]:

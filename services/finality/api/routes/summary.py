@@ -58,6 +58,7 @@ def summary_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
             owing=[job_with_excuse(row, backend.notes.series) for row in owing],
             all_owing=backend.runs.index.counts(own._replace(owing=True)).total(),
             has_receivers=backend.has_receivers(),
+            not_told=backend.not_told(),
             report_rejected=rfc3339(rejected_at) if now - rejected_at < _DAY_NS else "",
             alerts=alerts_of(sites, principal),
             sites=sites_for(sites, principal, backend.site),

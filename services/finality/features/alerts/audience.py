@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.document import BUILT_IN
 from finality.features.alerts.receiver_matching import mismatch
-from finality.features.series.destinations import receiver_for
+from finality.features.series.destinations import first_channel, receiver_for
 from finality.features.series.profile import Routing
 from finality.options import ReceiverOptions
 
@@ -21,13 +21,15 @@ def audience_of(
 
     Silences and delivery errors are not considered, because they are temporary and are shown elsewhere.
     """
-    tenant, contract, profile, labels, destinations = routing
+    tenant, contract, profile, labels, destinations, has_declined = routing
     name = contract.name if contract else BUILT_IN
     known = [one for one, options in receivers.items() if not options.has_only_destinations]
     route = _route(contract, labels, known) if follows_routes else set()
     matching = [
         one for one, options in receivers.items() if not mismatch(one, options, tenant, name, _CAUSE, route, profile)
     ]
+    if not (matching or destinations or has_declined):
+        return list(filter(None, [first_channel(receivers, tenant)[1]]))
     return sorted({*matching, *(one for one in destinations if receiver_for(receivers, tenant, one))})
 
 

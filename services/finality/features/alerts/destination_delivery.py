@@ -21,7 +21,7 @@ from finality.features.alerts.outbox.state_machine import Outbox
 from finality.features.alerts.outbox.team_destinations import NO_CHOICES
 from finality.features.alerts.receiver_delivery import ReceiverDelivery, ReceiverHealth
 from finality.features.alerts.receivers.slack_bot import TOKEN_ERRORS
-from finality.features.series.destinations import is_destination, receiver_for
+from finality.features.series.destinations import first_channel, is_destination, receiver_for
 from finality.options import ReceiverOptions
 
 _Key = tuple[str, str]  # a tenant and a destination
@@ -48,7 +48,9 @@ class DestinationDeliveries:
         self._connect = connect
         self._last_test = last_test
         self._choices = NO_CHOICES
-        self._used: set[_Key] = set()  # the destinations of those choices
+        tenants = {tenant for receiver in receivers.values() for tenant in receiver.allow}
+        self._last_resorts = {(tenant, first_channel(receivers, tenant)[1]) for tenant in tenants}
+        self._used = self._last_resorts  # and the destinations of those choices
         self._deliveries: dict[_Key, ReceiverDelivery] = {}
         self._last_success: dict[str, int] = {}  # by receiver, in ms UTC
 
@@ -71,6 +73,7 @@ class DestinationDeliveries:
         if outbox.choices is not self._choices:
             self._choices = outbox.choices
             self._used = {(one.tenant, name) for one in self._choices.choices.values() for name in one.destinations}
+            self._used |= self._last_resorts
         for key, delivery in list(self._deliveries.items()):
             if delivery.health.fault and 0 < delivery.health.failing_since < (tested := self._last_test(*key)):
                 delivery.health = ReceiverHealth(delivery.name, tested)

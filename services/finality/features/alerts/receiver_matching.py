@@ -27,7 +27,7 @@ def mismatch(
     An empty route means all receivers. Without a profile, the owner and label filters are not checked; see `route_for`.
     """
     if receiver.has_only_destinations:
-        return "it sends only to the destinations that teams choose, and none is set; see 'finality series set --help'"
+        return "it sends only to destinations, and this series has none; see 'finality series set --help'"
     if route and name not in route:
         return "the contract routes it to other receivers"
     if cause == "SYSTEM":

@@ -119,6 +119,11 @@ class CollectorLag:
                 known = min(known, self._read_until(name, contract) * _MS - collector.overlap_ns if is_known else 0)
         return known
 
+    def reads(self, job: str) -> bool:
+        """Whether a collector reads the source of a job."""
+        key = parse_job_key(job)
+        return any(one.tenant in ("", key.tenant) and one.source == key.source for one in self._collectors.values())
+
     def delayed_until(self, job: str, ended: int) -> int:
         """Return until when a collector's outage delayed the report of a job's end, or `ended` if none did (ms UTC)."""
         key = parse_job_key(job)

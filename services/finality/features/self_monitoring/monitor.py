@@ -26,6 +26,7 @@ from finality.core.metrics import MetricSample
 from finality.core.notes import Notes
 from finality.features.alerts.checkpoints import UNWANTED
 from finality.features.alerts.http_post import receiver_route
+from finality.features.alerts.last_resort import who_is_not_told
 from finality.features.alerts.notification import moment
 from finality.features.alerts.rate_limited_sender import Senders
 from finality.features.alerts.receiver_delivery import ReceiverHealth
@@ -40,6 +41,7 @@ from finality.features.self_monitoring.monitor_liveness import (
     stopped,
     with_rebuild,
 )
+from finality.features.self_monitoring.new_dead_letters import NewDeadLetters
 from finality.features.self_monitoring.notifier import SYSTEM_ALERTS, Notifier
 from finality.features.self_monitoring.probe import Place, Probe
 from finality.features.self_monitoring.problem_grouping import MonitorProblem, group_findings
@@ -99,6 +101,7 @@ class Monitor:
         )
         self._outbox = _Outbox()
         self._probe = Probe()
+        self._dead_letters = NewDeadLetters(self._now())
         self._presence_clock = PresenceClock()
         self._notifier: Notifier | None = None
         self._is_chosen = False  # Whether the last check chose this monitor as the sender.
@@ -182,6 +185,8 @@ class Monitor:
             if self._presence.component == "api":
                 with suppress(UsageError):  # The topic `processes` is missing until an upgraded site is set up again.
                     found += check_processes(site, is_active and has_actions(self._shared.context), self._now())
+                if is_active:
+                    found += self._dead_letters.check(site, self._now())
             if is_active and self._notifier is not None:  # This comes last, so that a collector's own alert is quoted.
                 found += check_collectors(self._shared.context, self._notes.notes, self._now())
         except FinalityError as error:
@@ -222,6 +227,8 @@ class Monitor:
             self._resign()
         if has_kafka or not self._presence.at:
             presence = replace(self._presence, is_notifying=self._is_notifying(), is_rebuilding=self.is_rebuilding)
+            receivers = context.alerts.receivers
+            presence = replace(presence, has_receivers=bool(receivers), not_told=who_is_not_told(receivers))
             self._announce(replace(presence, at=now, findings=tuple(found)))
         is_sender = self._is_sender()
         if not is_sender or (self._notifier is not None and self._notifier.options != context.alerts):

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from finality.core.note_collections import Collection, after_days
 from finality.core.notes import Notes
+from finality.features.alerts.last_resort import who_is_not_told
 from finality.features.self_monitoring.problem_grouping import MonitorProblem
 from finality.options import AlertOptions
 
@@ -29,7 +30,7 @@ class Presence(msgspec.Struct, frozen=True):
     """A monitor's liveness record.
 
     Times are ms UTC. `is_notifying` is true for the validator that sends the job alerts. `is_rebuilding` is true
-    instead while it sends only those that need no job index.
+    instead while it sends only those that need no job index. `not_told` is `who_is_not_told` for its settings.
     """
 
     site: str
@@ -41,6 +42,7 @@ class Presence(msgspec.Struct, frozen=True):
     has_stopped: bool = False
     has_receivers: bool = False
     is_rebuilding: bool = False
+    not_told: str = ""
 
     def is_alive(self, now: int) -> bool:
         """Whether the monitor still runs."""
@@ -89,6 +91,12 @@ def has_receivers(options: AlertOptions, notes: Notes, now: int) -> bool:
     """Whether this process or a running validator has a receiver. Their settings may differ. `now` is ns UTC."""
     running = (row for row in PRESENCES.all(notes, now).values() if row.is_alive(now // 10**6))
     return bool(options.receivers) or any(row.is_notifying and row.has_receivers for row in running)
+
+
+def not_told(options: AlertOptions, notes: Notes, now: int) -> str:
+    """Return `who_is_not_told` for the validator that sends the alerts, or else for this process. `now` is ns UTC."""
+    running = (row for row in PRESENCES.all(notes, now).values() if row.is_alive(now // 10**6))
+    return next((row.not_told for row in running if row.is_notifying), who_is_not_told(options.receivers))
 
 
 def stopped(component: str) -> MonitorProblem:

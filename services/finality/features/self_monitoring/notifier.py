@@ -7,6 +7,9 @@ copy, because it must work while Kafka is down.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import Final
+
+from msgspec.structs import replace
 
 from finality.core.errors import UsageError
 from finality.core.heartbeat_probe import SYSTEM_TENANT
@@ -15,6 +18,7 @@ from finality.core.note_collections import Collection, Expiry
 from finality.core.notes import Notes
 from finality.features.alerts.alert_state import StoredAlert
 from finality.features.alerts.http_post import receiver_route
+from finality.features.alerts.last_resort import system_recipients
 from finality.features.alerts.outbox.conditions import (
     add_job,
     end_if_due,
@@ -23,14 +27,13 @@ from finality.features.alerts.outbox.conditions import (
 from finality.features.alerts.problem import Problem
 from finality.features.alerts.rate_limited_sender import Senders
 from finality.features.alerts.receiver_delivery import GIVEN_UP_MS, ReceiverDelivery, ReceiverHealth
-from finality.features.alerts.receiver_matching import mismatch
 from finality.features.alerts.receivers.factory import kind_of
 from finality.features.alerts.unanswered import UnansweredMessages
 from finality.features.self_monitoring.problem_grouping import MonitorProblem
 from finality.options import AlertOptions
 from finality.runtime.service_log import SERVICE_LOG, ServiceLog
 
-_CAUSE = "SYSTEM"
+_CAUSE: Final = "SYSTEM"
 _CLEAR_MS = 60_000  # An alert ends when its problem has been absent for this long.
 _FLAPPING_MS = 600_000  # One that returns within this time then needs as long to end.
 
@@ -132,21 +135,19 @@ class Notifier:
     def _connect(self) -> list[ReceiverDelivery]:
         deliveries = []
         options = self.options
-        for name, row in options.receivers.items():
-            if mismatch(name, row, SYSTEM_TENANT, "", _CAUSE, ()):
-                continue
+        for name, channel in system_recipients(options.receivers).items():
+            row = options.receivers[name]
             try:
-                kind = kind_of(name, row)
+                kind = kind_of(name, row, channel)
                 route = receiver_route(options)
                 delivery = ReceiverDelivery(
                     name,
-                    row,
+                    replace(row, causes=(_CAUSE,), allow={}),  # A last resort would not match otherwise.
                     kind,
                     options.link,
                     self._log,
                     self._clock,
-                    route,
-                    senders=self._senders,
+                    channel=self._senders.channel(name, row, kind, route, self._clock),
                     unanswered=UnansweredMessages(name, self._notes),
                     zone=options.zone,
                 )

@@ -19,6 +19,7 @@ _WAIT_S = 90
 _SHORT_WAITS_S = {
     "RECEIVER_DISABLED": 0,
     "QUARANTINED": 0,
+    "DEAD_LETTERS": 0,
     "COMPONENT_STALLED": 30,  # It has already lasted for minutes, but is still reported briefly after an outage.
     "DUPLICATE_VOTER": 30,
     "KAFKA_UNREACHABLE": 60,
@@ -30,6 +31,7 @@ _BY_SUBJECT = (
     "COMPONENT_FAILED",
     "COMPONENT_STALLED",
     "COMPONENT_STOPPED",
+    "DEAD_LETTERS",
     "RECEIVER_DISABLED",
     "RECEIVER_FAILING",
     "SITE_SILENT",

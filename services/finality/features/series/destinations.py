@@ -34,7 +34,10 @@ class Subject(NamedTuple):
 
 
 class Choice(msgspec.Struct, frozen=True):
-    """The alert destinations that a team has chosen for one series or contract."""
+    """The alert destinations that a team has chosen for one series or contract.
+
+    A series that was explicitly given none has an empty choice, so its misses have no last resort.
+    """
 
     tenant: str
     destinations: tuple[str, ...]
@@ -54,6 +57,12 @@ def chosen(notes: Notes, subject: Subject, now_ns: int) -> tuple[str, ...]:
     """Return the destinations that are set directly on a series or a contract."""
     found = DESTINATIONS.get(notes, subject.ident, now_ns)
     return found.destinations if found else ()
+
+
+def has_declined(notes: Notes, subject: Subject, now_ns: int) -> bool:
+    """Whether a series was explicitly given no destination."""
+    found = DESTINATIONS.get(notes, subject.ident, now_ns)
+    return found is not None and not found.destinations
 
 
 def is_destination(name: str) -> bool:
@@ -93,6 +102,12 @@ def parse_destinations(texts: Sequence[str]) -> tuple[str, ...]:
 def allowed(receivers: Mapping[str, ReceiverOptions], tenant: str, kind: str) -> list[str]:
     """Return the tenant's channels for the kind `slack`, and its mail domains for the kind `email`."""
     return sorted({entry for row in receivers.values() if row.kind == kind for entry in _entries(row, tenant)})
+
+
+def first_channel(receivers: Mapping[str, ReceiverOptions], tenant: str) -> tuple[str, str]:
+    """Return the first Slack channel that the configuration allows a tenant, after its receiver, or two empty texts."""
+    bots = ((name, row) for name, row in receivers.items() if row.kind == "slack")
+    return next(((name, entry) for name, row in bots for entry in _entries(row, tenant)), ("", ""))
 
 
 def receiver_for(receivers: Mapping[str, ReceiverOptions], tenant: str, destination: str) -> str:

@@ -21,6 +21,7 @@ from finality.features.series.destinations import (
     Choice,
     Subject,
     chosen,
+    has_declined,
     parse_destinations,
     require_allowed,
     require_room,
@@ -92,12 +93,15 @@ class Editor:
     def notify(self, subject: Subject, texts: Sequence[str], receivers: Mapping[str, ReceiverOptions]) -> None:
         """Replace a series' or contract's alert destinations.
 
-        An existing one may stay even if it is no longer allowed.
+        An existing one may stay even if it is no longer allowed. A series that gets none declines the last resort too.
         """
         old = chosen(self._registry.notes, subject, self._registry.now_ns())
         new = parse_destinations(texts)
         require_allowed(receivers, subject.tenant, [one for one in new if one not in old])
-        if new != old:
+        if not new and subject.kind == "series":
+            if not has_declined(self._registry.notes, subject, self._registry.now_ns()):
+                self._store_choice(subject, old, Choice(subject.tenant, ()))
+        elif new != old:
             require_room(self._registry.notes, subject, new, self._registry.now_ns())
             self.store_destinations(subject, new)
 
@@ -105,9 +109,13 @@ class Editor:
         """Replace destinations with ones that the tenant already uses, so that they need no check."""
         old = chosen(self._registry.notes, subject, self._registry.now_ns())
         if new != old:
-            shown = [{subject.kind: subject.name, "notify": ", ".join(found)} for found in (old, new)]
-            change = self._change("destinations", subject.tenant, subject.name, *shown)
-            self._store(DESTINATIONS, subject.ident, Choice(subject.tenant, new) if new else None, change)
+            self._store_choice(subject, old, Choice(subject.tenant, new) if new else None)
+
+    def _store_choice(self, subject: Subject, old: tuple[str, ...], choice: Choice | None) -> None:
+        new = choice.destinations if choice else ()
+        shown = [{subject.kind: subject.name, "notify": ", ".join(found)} for found in (old, new)]
+        change = self._change("destinations", subject.tenant, subject.name, *shown)
+        self._store(DESTINATIONS, subject.ident, choice, change)
 
     def pause(self, tenant: str, name: str, duration: str, every: str = "", zone: str = "") -> None:
         """Pause a series for `duration`, so that no runs are expected. This replaces a current pause or retirement.

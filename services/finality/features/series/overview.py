@@ -14,7 +14,7 @@ from finality.clock import rfc3339
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.contract_set import ContractSet
 from finality.features.series.contract_pauses import paused_since
-from finality.features.series.destinations import Subject, chosen
+from finality.features.series.destinations import Subject, chosen, has_declined
 from finality.features.series.documents import SeriesBreak, SeriesSettings, SharedSeries, break_document
 from finality.features.series.profile import Routing
 from finality.features.series.records import BREAKS, EXCUSES, SETTINGS, SHARES, Break, Settings
@@ -172,7 +172,9 @@ class Overview:
         changed = destinations or {}
         found = [changed.get(one, chosen(self.registry.notes, one, self.registry.now_ns())) for one in subjects]
         profile, labels = profile_of(settings, contract, self._labels(row) if row else {})
-        return Routing(tenant, contract, profile, labels, sum(found, ()))
+        is_declined = has_declined(self.registry.notes, subjects[0], self.registry.now_ns())
+        is_declined = not changed[subjects[0]] if subjects[0] in changed else is_declined
+        return Routing(tenant, contract, profile, labels, sum(found, ()), is_declined)
 
     def managed_fields(self, tenant: str, name: str, row: SeriesRuns | None) -> dict[str, Any]:
         """The fields that `Series` and `SeriesSettings` have in common."""

@@ -53,13 +53,17 @@ NO_PROFILE = Profile()
 
 
 class Routing(NamedTuple):
-    """Everything about a series that decides who gets its alerts. `destinations` include those of its contract."""
+    """Everything about a series that decides who gets its alerts.
+
+    `destinations` include those of its contract. `has_declined` means that the series was explicitly given none.
+    """
 
     tenant: str
     contract: Contract | None
     profile: Profile
     labels: Mapping[str, str]
     destinations: tuple[str, ...]
+    has_declined: bool = False
 
 
 def tags_of(labels: Mapping[str, str]) -> tuple[str, ...]:

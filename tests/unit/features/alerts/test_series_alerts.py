@@ -35,9 +35,10 @@ class Site:
         self.caught_up = 0
         self._path = path
         self._number = 0
+        self.is_collected = False
         index_runs(path, [])
         self._jobs = IndexReader(path)
-        self._problems = Problems(
+        self._new_rules = lambda: Problems(
             self._jobs,
             self.case.alerting,
             lambda *_: contract,
@@ -45,8 +46,18 @@ class Site:
             downstream=lambda tenant, series: ["report"] * (series == "import"),
             delayed_until=lambda job, ended: max(ended, self.caught_up),
             clock=self.case,
+            is_collected=lambda job: self.is_collected,
         )
+        self.restart_rules()
+
+    def restart_rules(self):
+        self._problems = self._new_rules()
         self._problems.begin(1)
+
+    def sent_after_a_quiet_minute(self):
+        assert self.sent(MINUTE) == []
+        self._problems.step()
+        return self.sent()
 
     def ends(self, series, outcome, ago=0, contract=NONE, **more):
         """A run that ended `ago` ms before now gets its outcome now."""
@@ -216,6 +227,7 @@ def test_imported_history_does_not_page_but_events_delayed_by_an_outage_do(site)
     for hours in (2, 30, 336):
         here.ends(f"series-{hours}", "VIOLATED", ago=hours * HOUR)
         here.ends("nightly", "VIOLATED", ago=hours * HOUR, contract=NIGHTLY)
+    here.ends("nightly", "SATISFIED", ago=90 * MINUTE, contract=NIGHTLY)
     assert here.sent() == []
     here.case.now += 5 * HOUR  # Finality is down, and a new process starts afterwards.
     here.outages = Outages(here.case.kept.notes)
@@ -223,6 +235,35 @@ def test_imported_history_does_not_page_but_events_delayed_by_an_outage_do(site)
     here.ends("delayed", "VIOLATED", ago=4 * HOUR)
     here.ends("history", "VIOLATED", ago=7 * HOUR)
     assert here.sent() == [("opened", "delayed (acme) failed")]
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_late_failure_that_nothing_follows_pages_after_a_quiet_minute(site, restarts):
+    here = site()
+    here.ends("payroll", "SATISFIED", ago=26 * HOUR)
+    here.sent(2 * MINUTE)
+    here.ends("payroll", "VIOLATED", ago=70 * MINUTE)
+    if restarts:
+        here.restart_rules()
+    assert here.sent_after_a_quiet_minute() == [("opened", "payroll (acme) failed")]
+    assert here.sent_after_a_quiet_minute() == []
+    here.ends("payroll", "SATISFIED")
+    assert [kind for kind, _ in here.sent()] == ["resolved"]
+
+
+@pytest.mark.parametrize("case", ["followed", "older than a day", "marked", "collected", "unknown series"])
+def test_other_late_failures_are_history(site, case):
+    here = site()
+    contract = NONE if case == "unknown series" else NIGHTLY
+    here.is_collected = case == "collected"
+    here.ends("payroll", "SATISFIED", ago=50 * HOUR, contract=contract)
+    marks = ["HISTORY"] if case == "marked" else []
+    here.ends(
+        "payroll", "VIOLATED", ago=(25 if case == "older than a day" else 3) * HOUR, contract=contract, marks=marks
+    )
+    if case == "followed":
+        here.ends("payroll", "SATISFIED", ago=2 * HOUR, contract=contract)
+    assert here.sent_after_a_quiet_minute() == []
 
 
 def test_an_amendment_is_history_only_if_its_run_was_imported(site):

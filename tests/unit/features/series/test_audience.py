@@ -18,11 +18,12 @@ FILTERS = {
     "timeouts": {"causes": ("EXPIRED",)},
 }
 EXPECTED = {
-    "plain": [],
+    "plain": ["#data"],
+    "declined": [],
     "owned": ["by-owner"],
     "gold": ["by-label"],
     "billing": ["by-contract"],
-    "bill-routed-away": [],
+    "bill-routed-away": ["#data"],
     "bill-unknown-route": ["by-contract"],
     "chosen": ["#data"],
     "through-contract": ["#data"],
@@ -49,6 +50,7 @@ def site(watched):
 
 def test_the_prediction_equals_the_receipts(site):
     Editor(site.registry, site.jobs, "").describe("default", "owned", {"owner": "payments"}, {})
+    Editor(site.registry, site.jobs, "").notify(Subject("default", "series", "declined"), [""], site.case.receivers)
     for kind, name, channel in (
         ("series", "chosen", "#data"),
         ("contract", "through-contract", "#data"),

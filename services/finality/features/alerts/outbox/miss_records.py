@@ -125,6 +125,7 @@ class Miss(msgspec.Struct, omit_defaults=True):
     receipts: dict[str, Receipt] = {}
     first_notice: FirstNotice | None = None  # That of the record which it replaced when its run failed again.
     unmatched: str = ""  # Why no receiver wanted it.
+    last_resort: str = ""  # The channel that gets it, because it had no receiver and no destination.
 
     @property
     def subject(self) -> str:

@@ -108,6 +108,8 @@ class Outbox:
         miss.first_notice = known.notice if known is not None and miss.cause in ENDINGS else None
         first = Receipt("below_threshold" if miss.unreached_threshold else "pending")
         miss.receipts = {receiver.name: first for receiver in self._receivers if receiver.wants(miss)}
+        if not miss.receipts and not self.choices.of_miss(miss):
+            miss.last_resort = self.choices.last_resort(miss, self._receivers)
         miss.receipts |= dict.fromkeys(sorted(self.choices.of_miss(miss)), first)
         miss.unmatched = "" if miss.receipts else why_unmatched(miss, self._receivers)
         miss.end_reason = "aged" if miss.unreached_threshold else miss.end_reason

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from finality.features.alerts.alert_state import StoredAlert
 from finality.features.alerts.outbox.miss_records import Miss
 from finality.features.alerts.outbox.receipts import Receiver
-from finality.features.series.destinations import Choice, Subject, is_destination, receiver_for
+from finality.features.series.destinations import Choice, Subject, first_channel, is_destination, receiver_for
 
 
 class TeamChoices(NamedTuple):
@@ -25,7 +25,19 @@ class TeamChoices(NamedTuple):
         A route contains destinations only if the outbox added them while deriving one record from another.
         """
         derived = set(filter(is_destination, miss.route))
-        return derived if miss.cause == "BUDGET" else derived | self._of(miss.tenant, miss.contract, [miss.series])
+        if miss.cause == "BUDGET":
+            return derived
+        found = derived | self._of(miss.tenant, miss.contract, [miss.series])
+        return {miss.last_resort} if miss.last_resort and not found and not self._has_declined(miss) else found
+
+    def last_resort(self, miss: Miss, configured: Iterable[Receiver]) -> str:
+        """Return the channel for a new miss that has no receiver and no destination, or "" if there is none."""
+        options = {one.name: one.options for one in configured if one.options is not None}
+        return "" if miss.cause == "BUDGET" or self._has_declined(miss) else first_channel(options, miss.tenant)[1]
+
+    def _has_declined(self, miss: Miss) -> bool:
+        """This is asked only about a miss without destinations, so any choice of its series is an empty one."""
+        return Subject(miss.tenant, "series", miss.series).ident in self.choices
 
     def of_condition(self, alert: StoredAlert) -> set[str]:
         """Return the destinations of an alert that has no records of misses, such as DRIFT."""

@@ -33,9 +33,7 @@ const isHandled = (alert) => Boolean(alert.acknowledged || alert.silence)
 export const byImpact = (one, other) => Boolean(one.recovered) - Boolean(other.recovered) ||
   isHandled(one) - isHandled(other) || other.affected_count - one.affected_count || other.jobs - one.jobs
 
-export const receiverNotice = (summary) => (summary.has_receivers === false
-  ? notice('No alert receiver is configured', ['failures notify nobody. Add one under ', element('code', {}, 'alerts.receivers'), ' in the configuration.'])
-  : null)
+export const receiverNotice = (summary) => (summary.not_told ? notice('Alerts can go unheard', [`${summary.not_told}.`]) : null)
 
 /** Whether an alert affects a job's series, or is grouped by the job's series or contract. */
 export const isAbout = (alert, { tenant, contract, group }) =>

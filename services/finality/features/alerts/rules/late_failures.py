@@ -1,0 +1,54 @@
+"""Tells a failure whose report was merely late from the old runs of an import.
+
+A late failure matters if nothing has followed it. An import delivers later runs within moments, so the decision waits
+until the series has been quiet for a minute.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from finality.clock import NS_PER_DAY, NS_PER_MS
+from finality.core.jobs.entry_flags import HISTORY
+from finality.index.find_runs import RunQuery
+from finality.index.job_query import JobQuery
+from finality.index.read_index import IndexReader
+from finality.index.runs import StoredRun
+from finality.index.tables import changed_ms
+
+_QUIET_MS = 60_000
+
+
+class LateFailures:
+    """`waiting` has the time in ms at which each undecided job must be offered again.
+
+    `is_collected` returns whether a collector reads a job's source. Its old runs are its backfill, because the time of
+    its own outages does not count towards a run's age.
+    """
+
+    def __init__(self, jobs: IndexReader, is_collected: Callable[[str], bool]) -> None:
+        self._jobs = jobs
+        self._is_collected = is_collected
+        self.waiting: dict[str, int] = {}
+
+    def notifies(self, run: StoredRun, now_ms: int) -> bool:
+        """Whether a miss that arrived too late notifies all the same. If that is still open, it joins `waiting`."""
+        is_recent = bool(run.end) and run.time_ns - int(run.end) <= NS_PER_DAY
+        if HISTORY in run.marks or not run.group or not is_recent or self._is_collected(run.job):
+            return False
+        query = RunQuery(run.tenant, 2, run.group, newest_first=True, member=run.member)
+        latest, *earlier = [row.run for row in self._jobs.runs(query)] or [run]
+        if latest.job != run.job or not _is_known(run, earlier):
+            return False
+        changes, _ = self._jobs.page(JobQuery(tenant=run.tenant, series=run.group), 1)
+        quiet_at_ms = max((changed_ms(row.place) for row in changes), default=0) + _QUIET_MS
+        if now_ms < quiet_at_ms:
+            self.waiting[run.job] = min(quiet_at_ms, now_ms + _QUIET_MS)
+        return now_ms >= quiet_at_ms
+
+
+def _is_known(run: StoredRun, earlier: list[StoredRun]) -> bool:
+    """Whether the series has a contract, or its previous run did not arrive together with this one."""
+    arrived_ns = int(run.stored or run.time)
+    is_older = (arrived_ns - int(one.stored or one.time) >= _QUIET_MS * NS_PER_MS for one in earlier)
+    return bool(run.contract[1]) or any(is_older)
