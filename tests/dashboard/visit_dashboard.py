@@ -122,7 +122,7 @@ def doubtful(browser: Browser, base: str) -> list[str]:
         visitor.control(answers=well | change)
         visitor.open("/")
         expect(visitor.page.locator(f"#verdict .{kind}")).to_contain_text(words)
-    expect(visitor.page.get_by_text("No alert receiver is configured")).to_have_count(0)
+    expect(visitor.page.get_by_text("nobody would be told")).to_have_count(0)
     text = "RELOAD_FAILED: the changed settings are not in use"
     rejected = {"name": "RELOAD_FAILED", "site": "primary", "partition": -1, "replica": "", "text": text, "since": ""}
     for change in ({"sites": [site | {"problems": ["it runs on its last good settings"]}]}, {"alerts": [rejected]}):
@@ -132,7 +132,7 @@ def doubtful(browser: Browser, base: str) -> list[str]:
         expect(visitor.page.locator("#content .notice")).to_contain_text("settings")
     visitor.control(answers={"/summary": summary | {"not_told": "nobody would be told of a miss"}})
     visitor.open("/")
-    expect(visitor.page.get_by_text("No alert receiver is configured")).to_be_visible()
+    expect(visitor.page.get_by_text("nobody would be told of a miss")).to_be_visible()
     return visitor.wrong
 
 

@@ -15,7 +15,7 @@ class TeamCase(AlertCase):
     def __init__(self, *kinds, **options):
         super().__init__(*kinds)
         self.slack = SlackApiServer(lambda: self.now, "#data", "#billing", "#beta", "#all")
-        allow = {"acme": ("#data", "#billing", "#gone"), "beta": ("#beta",)}
+        allow = {"acme": ("#billing", "#data", "#gone"), "beta": ("#beta",)}
         self.receivers["bot"] = ReceiverOptions("slack", self.slack.url, TOKEN, allow=allow, **options)
         self.restart()
         self._runs = 0

@@ -53,6 +53,7 @@ class Site:
     def restart_rules(self):
         self._problems = self._new_rules()
         self._problems.begin(1)
+        self._problems.step()
 
     def sent_after_a_quiet_minute(self):
         assert self.sent(MINUTE) == []
@@ -258,9 +259,8 @@ def test_other_late_failures_are_history(site, case):
     here.is_collected = case == "collected"
     here.ends("payroll", "SATISFIED", ago=50 * HOUR, contract=contract)
     marks = ["HISTORY"] if case == "marked" else []
-    here.ends(
-        "payroll", "VIOLATED", ago=(25 if case == "older than a day" else 3) * HOUR, contract=contract, marks=marks
-    )
+    hours = 25 if case == "older than a day" else 3
+    here.ends("payroll", "VIOLATED", ago=hours * HOUR, contract=contract, marks=marks)
     if case == "followed":
         here.ends("payroll", "SATISFIED", ago=2 * HOUR, contract=contract)
     assert here.sent_after_a_quiet_minute() == []

@@ -14,7 +14,6 @@ from finality.index.find_runs import RunQuery
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader
 from finality.index.runs import StoredRun
-from finality.index.tables import changed_ms
 
 _QUIET_MS = 60_000
 
@@ -30,9 +29,13 @@ class LateFailures:
         self._jobs = jobs
         self._is_collected = is_collected
         self.waiting: dict[str, int] = {}
+        self._places: dict[str, int] = {}  # the latest change of each such job's series when its wait began
 
     def notifies(self, run: StoredRun, now_ms: int) -> bool:
         """Whether a miss that arrived too late notifies all the same. If that is still open, it joins `waiting`."""
+        if run.job in self.waiting:
+            return False
+        seen = self._places.pop(run.job, None)
         is_recent = bool(run.end) and run.time_ns - int(run.end) <= NS_PER_DAY
         if HISTORY in run.marks or not run.group or not is_recent or self._is_collected(run.job):
             return False
@@ -41,10 +44,11 @@ class LateFailures:
         if latest.job != run.job or not _is_known(run, earlier):
             return False
         changes, _ = self._jobs.page(JobQuery(tenant=run.tenant, series=run.group), 1)
-        quiet_at_ms = max((changed_ms(row.place) for row in changes), default=0) + _QUIET_MS
-        if now_ms < quiet_at_ms:
-            self.waiting[run.job] = min(quiet_at_ms, now_ms + _QUIET_MS)
-        return now_ms >= quiet_at_ms
+        place = max((row.place for row in changes), default=0)
+        if seen != place:
+            self._places[run.job] = place
+            self.waiting[run.job] = now_ms + _QUIET_MS
+        return seen == place
 
 
 def _is_known(run: StoredRun, earlier: list[StoredRun]) -> bool:
