@@ -62,6 +62,7 @@ LISTS = {  # file of the sample: the key of its records, and the command that pr
     "report.json": ("contracts", "report {managed.period}"),
     "summaries.json": ("summaries", "summaries list"),
 }
+ARCHIVES = ("5c6b0b2b", "53d7e4ed", "13ee16f7", "17e79ca2", "e615541a")
 OTHER_FILES = {"load.json", "backup-jobs.json"}
 
 
@@ -253,6 +254,16 @@ def has_switched(folder: Path) -> bool:
     """Whether every site is healthy and has the newest fold version."""
     status = finality("site", "status", "--json", folder=folder)
     return status.code == 0 and {site["fold"] for site in status.document["sites"]} == {FOLD_VERSION}
+
+
+def check_whole_log(folder: Path, *, is_restored: bool = False) -> None:
+    """Every entry since the genesis verifies. A restored site has its input only from the last snapshot on."""
+    found = ask(folder, "verify", "--json").document
+    assert found["ok"], found
+    for row in found["partitions"]:
+        assert row["expired"] == 0, row
+        assert row["recomputed"] > 0, row
+        assert row["recomputed"] + (row["chain_only"] if is_restored else 0) == row["entries"], row
 
 
 def seconds_until(moment: str) -> float:
@@ -474,19 +485,39 @@ def test_released_store_opens_intact_and_its_services_resume(version: str, outsi
                 until(lambda: LAST in ask(tmp_path, "jobs", "list", "--limit", "0").out, "the outcome at the new site")
             if sample.managed:
                 assert ask(tmp_path, "verify", "--report", str(stored / "report.json"), "--json").document["ok"]
-        assert ask(tmp_path, "verify", "--json").document["ok"]
+        check_whole_log(tmp_path)
     finally:
         stack.run("down", "--delete")
 
 
-@pytest.mark.parametrize("version", ["5c6b0b2b", "53d7e4ed", "13ee16f7", "17e79ca2", "e615541a"])
+@pytest.mark.parametrize("version", ARCHIVES)
 def test_a_released_archive_verifies(version: str, outside_data: Path, tmp_path: Path) -> None:
     with tarfile.open(outside_data / "stored" / version / "archive.tgz") as packed:
         packed.extractall(tmp_path, filter="data")
     found = ask(tmp_path, "verify", "--archive", "archive", "--json").document
     assert found["ok"]
     (stream,) = found["streams"]
-    assert [row["ok"] and row["entries"] > 0 for row in stream["partitions"]] == [True, True]
+    assert [row["ok"] and row["recomputed"] == row["entries"] > 0 for row in stream["partitions"]] == [True, True]
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("version", ARCHIVES)
+def test_a_released_archive_is_restored_and_its_site_switches(version: str, outside_data: Path, tmp_path: Path) -> None:
+    with tarfile.open(outside_data / "stored" / version / "archive.tgz") as packed:
+        packed.extractall(tmp_path, filter="data")
+    stack = Folder(tmp_path)
+    try:
+        stack.run("up", "--timeout", str(TIMEOUT_S))
+        ask(tmp_path, "archive", "restore", "--location", "archive")
+        ask(tmp_path, "setup", "apply")
+        (tmp_path / "new.ndjson").write_text(json.dumps({"job": NEW, "phase": "SUCCEEDED"}) + "\n")
+        with services(tmp_path) as running:
+            until(lambda: has_switched(tmp_path), lambda: f"the switch by {running[1]}", timeout_s=TIMEOUT_S)
+            ask(tmp_path, "replay", "new.ndjson", "--source", "canonical")
+            until(lambda: "SATISFIED" in finality("jobs", "show", NEW, folder=tmp_path).out, "the new outcome")
+        check_whole_log(tmp_path, is_restored=True)
+    finally:
+        stack.run("down", "--delete")
 
 
 @pytest.mark.parametrize("version", [pytest.param("17e79ca2", marks=pytest.mark.release), "e615541a"])
@@ -512,4 +543,4 @@ def test_a_released_backup_is_restored_and_its_site_continues(version: str, outs
         until(lambda: has_switched(folder), lambda: f"the switch by {site.process}")
         site.send(NEW, "SUCCEEDED")
         site.shows(NEW, "SATISFIED")
-        assert ask(folder, "verify", "--json").document["ok"]
+        check_whole_log(folder, is_restored=True)
