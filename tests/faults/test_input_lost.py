@@ -37,8 +37,8 @@ def outcomes(here):
     return sorted(job.removeprefix(JOB) for job, said in here.watch.latest_outcomes.items() if said)
 
 
-def test_voters_of_fold_version_2_agree_after_an_accepted_loss(case):
-    here = case(log_time="events", sources=("canonical",), voters=("r1", "r2"), fold_version=2, partitions=1)
+def test_voters_of_fold_version_4_agree_after_an_accepted_loss(case):
+    here = case(log_time="events", sources=("canonical",), voters=("r1", "r2"), fold_version=4, partitions=1)
     here.launch("ingest")
     voters = [here.launch("reconciler", "--replica", name, "--lease-ms", "1000") for name in here.voters]
     send(here, *events("early", 3), *events("open", 1, "RUNNING"), b"\xff day one")
