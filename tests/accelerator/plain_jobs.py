@@ -71,7 +71,8 @@ def event(rng: Random, number: int, now: int) -> dict:
     }
 
 
-def plain_history(seed: int, length: int = 300, version: int = FOLD_VERSION) -> History:
+def plain_history(seed: int, length: int = 300, version: int = FOLD_VERSION, omit: tuple[str, ...] = ()) -> History:
+    """`omit` names fields that no event has."""
     rng = Random(seed)
     now = 10 * DAY
     commands = 0
@@ -80,6 +81,7 @@ def plain_history(seed: int, length: int = 300, version: int = FOLD_VERSION) -> 
     history = History(encode_genesis(genesis))
 
     def add(kind, document):
+        document = {name: item for name, item in document.items() if name not in omit}
         value = json.dumps(document, ensure_ascii=rng.random() < 0.02).encode()
         history.records.append(Record(0, 0, None, value, ((KIND, kind),)))
 

@@ -68,7 +68,9 @@ def compare(history: History, rng: Random) -> tuple[int, int]:
 
 @pytest.mark.parametrize("first", [round_ * 60 + part for round_ in ROUNDS for part in (0, 30)])
 def test_random_histories_fold_identically(first):
-    counts = [compare(plain_history(seed), Random(seed)) for seed in range(first, first + 30)]
+    """Every other history lacks the fields that most often move a job to Python, such as a second attempt."""
+    omitted = ((), ("attempt", "start", "end", "metrics", "message"))
+    counts = [compare(plain_history(seed, omit=omitted[seed % 2]), Random(seed)) for seed in range(first, first + 30)]
     accelerated, fallbacks = map(sum, zip(*counts, strict=True))
     assert min(accelerated, fallbacks) > (accelerated + fallbacks) / 5
 
@@ -84,6 +86,7 @@ def test_histories_with_limits_imports_and_reruns(first):
 def test_histories_with_many_attempts(first):
     seeds = range(first, first + 20)
     counts = [compare(retried_history(seed)[0], Random(seed)) for seed in seeds]
+    counts += [compare(timed_history(seed + 10_000)[0], Random(seed)) for seed in seeds]
     accelerated, fallbacks = map(sum, zip(*counts, strict=True))
     assert accelerated > fallbacks / 20
 

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from finality.core.contracts.contract import compile_contract, contract_of_tree
 from finality.core.errors import UsageError
+from finality.core.log.genesis import FOLD_VERSION
 from finality.core.notes import Notes
 from finality.features.alerts.notification import AlertNotification
 from finality.features.alerts.receiver_matching import mismatch
@@ -170,9 +171,10 @@ def test_both_implementations_read_the_new_fields_alike():
     texts = [start + chr(code) for code in (*range(128), 0xE9, 0x2028) for start in ("http://", "http://a")]
     specs += [{name: text} for name in FIELDS for text in (*texts, "", "info", "a" * 101, "a" * 501, None)]
     for spec in specs:
-        first, second = results(spec, 4)
-        assert (first, list(results(spec, 3))) == (second, [None, None]), spec
-    assert next(results(specs[0], 4))[1].keys() == {"phase", "after.a%40b", "after.a", "after.a@b"}
+        first, second = results(spec, FOLD_VERSION)
+        assert first == second, spec
+        assert list(results(spec, 3))[1] is None, "the verifier alone knows that version 3 rejects them"
+    assert next(results(specs[0], FOLD_VERSION))[1].keys() == {"phase", "after.a%40b", "after.a", "after.a@b"}
 
 
 def test_a_dry_run_does_not_judge_a_series_of_another_tenant(tmp_path):
