@@ -68,8 +68,8 @@ def compare(history: History, rng: Random) -> tuple[int, int]:
 
 @pytest.mark.parametrize("first", [round_ * 60 + part for round_ in ROUNDS for part in (0, 30)])
 def test_random_histories_fold_identically(first):
-    """Every other history lacks the fields that most often move a job to Python, such as a second attempt."""
-    omitted = ((), ("attempt", "start", "end", "metrics", "message"))
+    """Every other history lacks what most often moves a job to Python: the fields of a second attempt and of a limit."""
+    omitted = ((), ("attempt", "start", "upto"))
     counts = [compare(plain_history(seed, omit=omitted[seed % 2]), Random(seed)) for seed in range(first, first + 30)]
     accelerated, fallbacks = map(sum, zip(*counts, strict=True))
     assert min(accelerated, fallbacks) > (accelerated + fallbacks) / 5
