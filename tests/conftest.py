@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+
 from hypothesis import settings
 
 from support.failures import failures
@@ -22,5 +24,6 @@ __all__ = [
     "stack3",
 ]
 
+os.environ["FINALITY_BACKGROUND"] = "none"  # A wrapper whose report is not sent would leave a process behind.
 disable_source_constants()
 settings.load_profile("ci")  # This profile has fixed examples and no time limits, so a slow machine fails no test.

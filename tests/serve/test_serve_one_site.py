@@ -36,7 +36,12 @@ def command(config, *words):
 
 def scripts_report_their_runs(site, receiver, folder):
     """`finality exec` and two pings give one run each, and the error output reaches an alert."""
-    variables = {"PATH": os.defpath, "FINALITY_URL": site.url, "FINALITY_SPOOL": str(folder / "spool")}
+    variables = {
+        "PATH": os.defpath,
+        "FINALITY_BACKGROUND": "none",
+        "FINALITY_URL": site.url,
+        "FINALITY_SPOOL": str(folder / "spool"),
+    }
     words = ["exec", "--name", "backup", "--tenant", "ops", "--", "sh", "-c", "echo 'the disk is full' >&2; exit 3"]
     assert subprocess.run([sys.executable, "-m", "finality", *words], env=variables, check=False).returncode == 3
     for ending in ("start", "0"):

@@ -32,7 +32,7 @@ def exec_command(
     The report goes to the API at FINALITY_URL, with the token in FINALITY_TOKEN. Separate the URLs of several sites
     with commas.
 
-    The command runs even if Finality is unreachable, and the next call with the same settings then sends the report.
+    The command runs even if Finality is unreachable. The report is then sent in the background, or by the next call.
 
     Example: finality exec --name backup -- ./backup.sh
     """

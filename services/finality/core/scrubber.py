@@ -1,28 +1,35 @@
 """Masks secrets in text: known values, common forms, and the operator's own patterns.
 
 Scrub a text before cutting or reordering it, because a part of a secret is no longer recognized. The time is linear in
-the length of the text: each form starts with a literal, and a failed attempt never reads over the next start.
+the length of the text: each form starts with a literal, and a failed attempt reads a bounded distance or stops at the
+next start.
 """
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
-from urllib.parse import quote
 
-MASK = "***"
+from finality.core.known_secrets import Span, masked, spans_of, spellings
+
 # Every text with a common form matches this, ignoring case. It is valid for both `re` and RE2.
 HINTS = (
     r'://[^\s/:"]*:[^\s/"]*@|passw|pwd=|secret|token\\?["\x27]? ?[=:]|key\\?["\x27]? ?[=:]|sig=|signature=|bearer |'
     r"authorization|private key|akia|asia[a-z2-7]|aiza|ya29\.|gh[pousr]_|github_pat_|glpat-|xox[abprs]-|"
-    r"hooks\.slack|whsec_|eyj|finality_[0-9a-f]{12}_"
+    r"hooks\.slack|whsec_|eyj|finality_[0-9a-f]{12}_|"
+    r"[ \x27\x22]-p[^ ]|sshpass|[ \x27\x22]-u|--user|--proxy-user|--[a-z_-]{0,20}(?:token|key)"
 )
 _HINT = re.compile(HINTS, re.ASCII)
 _NAME = r"(?:passw(?:or)?d|client[_-]?secret|(?:access|auth|api|refresh|session|private|security)[_-]?token"
 _NAME += r"|(?:api|account|secret|(?:secret|shared)[_-]?access)[_-]?key)"
 _VALUE = r"""(?:"([^"\n]++)"|'([^'\n]++)'|([^\s&;"'=][^\s&;"']*+))"""
+# A word of 6 or more characters with a digit, a symbol or a capital inside. Paths and placeholders are left out.
+_NOT_PROSE = r"""(?![-/~$<{\[(.*%])(?=[^\s"']{6})(?=[^\s"']{0,64}?(?:[0-9@#$%^&*+]|(?-i:[a-z][A-Z])))([^\s"']++)"""
+_GAP = r"""["']?,? ["']?"""  # between two arguments, in a shell's trace or in a printed list
+_ARGUMENT = r"""(?:'([^'\n]++)'|"([^"\n]++)"|([^\s"']++))"""
+_OPTION = rf"--(?:[a-z]{{1,12}}-)?(?:{_NAME}|token|secret)"
+_USER = rf"""(?<=[ "'])(?:-u|--(?:proxy-)?user)(?:{_GAP}|=)?(?![0-9]++:)[\w.@-]{{1,64}}+:(?!/)"""
 _FORMS = [  # The last group that has matched is the secret.
     re.compile(form.encode())
     for form in (
@@ -30,6 +37,13 @@ _FORMS = [  # The last group that has matched is the secret.
         rf"(?i)(?:{_NAME}|;pwd|[?&](?:token|sig|x-amz-signature|x-goog-signature)|(?-i:_TOKEN|_SECRET))={_VALUE}",
         rf"""(?i){_NAME}["']: ?(?:"((?:[^"\\\n]|\\.)++)"|'([^'\n]++)')""",
         rf'(?i){_NAME}\\": ?\\"([^"\n]+)\\"',
+        rf"""(?i){_NAME}(?:: | = )(?:"([^"\n]++)"|'([^'\n]++)'|{_NOT_PROSE})""",
+        rf"""(?i){_OPTION}(?:', ?'(?!-)([^'\n]++)'|", ?"(?!-)([^"\n]++)"| ["']?{_NOT_PROSE})""",
+        rf"""\b(?:mysql|mariadb)[a-z-]{{0,12}}{_GAP}(?:[^\n|;&]{{0,200}}?[ "'])??-p(?![0-9]++:){_ARGUMENT}""",
+        rf"""(?<=[ "'])-u(?:{_GAP})?[\w.-]{{1,64}}+{_GAP}-p(?![0-9:]++(?!\S)){_NOT_PROSE}""",
+        rf"\bsshpass{_GAP}-p(?:{_GAP})?{_ARGUMENT}",
+        rf"\bcurl\b[^\n|;]{{0,200}}?{_USER}{_ARGUMENT}",
+        rf"""{_USER}([^\s"']{{1,200}}+){_GAP}https?://""",
         r"""(?i)\btoken=["']?(?=[\w.~+/-]*[0-9])([\w.~+/-]{16,}=*)""",  # A parser's "token=foo" is no secret.
         r"(?i)bearer (?=[\w.~+/-]*[0-9])([\w.~+/-]{16,}=*)",
         r"""(?i)authorization["']?[:=] ?["']?(?:basic|bearer|token) (?!(?-i:[a-z]{1,15})\b(?!-))([\w.~+/-]{8,}=*)""",
@@ -41,7 +55,6 @@ _FORMS = [  # The last group that has matched is the secret.
     )
 ]
 _KEY_LINE = re.compile(rb"-----(BEGIN|END) [A-Z0-9 ]{0,20}PRIVATE KEY(?: BLOCK)?-----")
-_Span = tuple[int, int]
 
 
 class Scrubber:
@@ -52,7 +65,7 @@ class Scrubber:
 
     def __init__(self, secrets: Iterable[str] = (), common_forms: bool = True, patterns: Sequence[Any] = ()) -> None:
         self._secrets = frozenset(filter(None, secrets))
-        self.known = tuple({text for secret in self._secrets for text in _spellings(secret)})
+        self.known = tuple({text for secret in self._secrets for text in spellings(secret)})
         self.common_forms = common_forms
         self._patterns = patterns
 
@@ -70,20 +83,15 @@ class Scrubber:
         if not (has_hint or known or self._patterns):
             return text
         data = text.encode(errors="replace")
-        patterns = [*self._patterns, *(re.compile(re.escape(secret.encode(errors="replace"))) for secret in known)]
-        spans = [found.span() for pattern in patterns for found in pattern.finditer(data)]
+        spans = [found.span() for pattern in self._patterns for found in pattern.finditer(data)]
+        spans += spans_of((secret.encode(errors="replace") for secret in known), data)
         if has_hint:
             spans += [found.span(found.lastindex or 0) for form in _FORMS for found in form.finditer(data)]
             spans += _private_keys(data)
-        return _masked(data, spans) if spans else text
+        return masked(data, spans).decode(errors="replace") if spans else text
 
 
-def _spellings(secret: str) -> tuple[str, ...]:
-    """Return the forms in which a secret can appear: unchanged, URL-encoded, JSON-escaped and shell-quoted."""
-    return secret, quote(secret, "", errors="replace"), json.dumps(secret)[1:-1], secret.replace("'", "'\\''")
-
-
-def _private_keys(data: bytes) -> Iterator[_Span]:
+def _private_keys(data: bytes) -> Iterator[Span]:
     """Yield the spans of PEM private keys. A truncated key extends to the start or the end of the text."""
     start = 0
     is_open = False
@@ -97,14 +105,3 @@ def _private_keys(data: bytes) -> Iterator[_Span]:
             is_open = True
     if is_open:
         yield start, len(data)
-
-
-def _masked(data: bytes, spans: list[_Span]) -> str:
-    pieces: list[bytes] = []
-    end = 0
-    for start, stop in sorted(spans):
-        if stop > max(start, end):
-            if start > end or not pieces:
-                pieces += (data[end:start], MASK.encode())
-            end = stop
-    return b"".join((*pieces, data[end:])).decode(errors="replace")

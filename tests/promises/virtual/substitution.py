@@ -33,6 +33,8 @@ from finality.api.analysis.pool import InProcess
 from finality.features.alerts.http_post import http_post
 from finality.features.alerts.smtp_post import Reply
 from finality.features.scripts.background import QUICK_RETRY_S, RETRY_S
+from finality.features.scripts.delivery import Delivery
+from finality.features.scripts.spool_sender import keep_sending
 from finality.lab.simulation.models.votes import ModelVoteStore
 from finality.lab.simulation.recover_replica import begin
 from finality.outbound.http_messages import PossiblySent, Response
@@ -162,6 +164,11 @@ def _threads(installation):
             if work():
                 return
 
+    def start_sender(folder, *settings):
+        pauses = keep_sending(Delivery(*settings))
+        installation.spawn(installation.now() + pause_s for pause_s in pauses)
+        return True
+
     def background(work):
         work()
         return SimpleNamespace(wait=lambda seconds=None: True)
@@ -172,6 +179,7 @@ def _threads(installation):
         "kafka.client.concurrent_calls:map_concurrently": lambda work, items: list(map(work, items)),
         "features.scripts.background:keep_trying": lambda *given: installation.spawn(retries(*given)),
         "features.scripts.background:retry_for": lambda *given: installation.spawn(quick_retries(*given)),
+        "features.scripts.start_sender:start_sender": start_sender,
         "runtime.task_thread:repeat": repeat,
         "features.scripts.background:Background": background,
         "features.alerts.rate_limited_sender:SenderThread": _SynchronousSender,

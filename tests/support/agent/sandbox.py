@@ -70,7 +70,12 @@ class Sandbox:
         self.folder = folder
         self.name = f"finality-test-{secrets.token_hex(6)}"
         self.cores = sorted(os.sched_getaffinity(0))[-cores:]
-        self.variables = {"PATH": os.environ["PATH"], "FINALITY_URL": url, "FINALITY_TOKEN": token}
+        self.variables = {
+            "PATH": os.environ["PATH"],
+            "FINALITY_BACKGROUND": "none",
+            "FINALITY_URL": url,
+            "FINALITY_TOKEN": token,
+        }
         self.variables |= {"FINALITY_AGENT": f"{folder}/sock", "FINALITY_SPOOL": f"{folder}/spool"}
         self._processes: list[subprocess.Popen] = []
         self._memory = memory

@@ -110,7 +110,10 @@ class ExecutorCase:
         self.notes = self.notes.read_again(self.now)
 
         def work(action: Action, order: Order, is_again: bool) -> Result:
-            return carry_out(action, ExecutionContext(self.options, action.spec, order, is_again=is_again))
+            means = ExecutionContext(
+                self.options, action.spec, order, is_again=is_again, is_closing=lambda: made.is_closing
+            )
+            return carry_out(action, means)
 
         made = Executor(
             _Member(self.topic),

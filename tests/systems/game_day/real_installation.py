@@ -132,6 +132,7 @@ class RealInstallation:
     def run_script(self, run, attempt, token):
         spool = self._folder / "spools" / run.host / run.series.name
         variables = {"FINALITY_URL": self._url, "FINALITY_TOKEN": token, "FINALITY_SPOOL": str(spool)}
+        variables["FINALITY_BACKGROUND"] = "none"
         lines = [f'echo {name}={value} >> "$FINALITY_METRICS"' for name, value in attempt.metrics.items()]
         lines += [f"echo {shlex.quote(attempt.output)} >&2"] if attempt.output else []
         is_stuck = attempt.ending in ("hung", "killed")

@@ -27,6 +27,7 @@ class Machine:
         self.daemon = None
         self.script.write_text(
             f'#!/bin/sh\ncd {folder}\nexport FINALITY_URL="$(cat urls)" FINALITY_SPOOL={folder}/spool\n'
+            "export FINALITY_BACKGROUND=none\n"
             f'exec {sys.executable} -m finality exec --name "$1" -- '
             """sh -c 'echo "${FINALITY_ORDER:-cron}" >> "$0.runs"; test "$0" = healthy' "$1"\n"""
         )

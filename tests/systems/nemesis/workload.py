@@ -78,6 +78,7 @@ class Workload:
             "FINALITY_URL": url,
             "FINALITY_TOKEN": token,
             "FINALITY_SPOOL": str(self._spool),
+            "FINALITY_BACKGROUND": "none",
         }
         options = {"bootstrap.servers": bootstrap, "client.id": OBSERVER, "enable.idempotence": True}
         self._producer = Producer(options | {"message.timeout.ms": 0, "log_level": 0})

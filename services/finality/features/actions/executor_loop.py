@@ -10,7 +10,8 @@
 
 An expired request is never started. An unreachable target is retried with backoff until the request expires. A request
 that may have arrived is marked as in doubt if a duplicate could do harm. The fold lets such a request expire, and
-issues the next one if the contract allows it.
+issues the next one if the contract allows it. While a command or dbt runs, the executor renews its request in the input
+log, so that it does not expire.
 
 Executors form a consumer group on the commands topic, and commit offsets only past finished requests. Only the active
 site executes actions.
@@ -29,6 +30,7 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from finality.core.errors import FinalityError, Retry
+from finality.core.event import STILL_RUNNING
 from finality.core.interfaces import Clock, GroupReader, Level, Log, SourcePartition, StepHook
 from finality.core.metrics import MetricSample, by_label
 from finality.features.actions.action_file import Action
@@ -47,8 +49,10 @@ _BATCH = 500
 _PAUSES_S = (1, 2, 5, 10, 20, 30)
 _MAX_WAITING = 10_000
 _GRACE_S = 20.0
+_STOP_S = 5.0
 _CHECK_VALID_MS = 20_000
 _WAITING_NS = 2 * 10**9  # between two checks of a make-up run that has to wait
+_SHORTEST_RENEWAL_NS = 10**9 // 4
 _QUIET_PERIOD_S = 300.0  # A target's outage warning clears if no request has gone to it for this long.
 CarryOut = Callable[[Action, Order, bool], Result]
 
@@ -83,6 +87,7 @@ class _Task:
         self.is_ours = False
         self.approval: Approval | None = None
         self.running: Future[Result] | None = None
+        self.renewed_ns = int(order.time)  # since when the fold waits, in UTC
 
     @property
     def since(self) -> int:
@@ -94,7 +99,7 @@ class Executor:
     """Reads action requests, executes them and reports the results.
 
     `actions` is keyed by tenant and name. `leads` returns whether this site is active, and `epoch` the current epoch.
-    `pool` runs the requests.
+    `pool` runs the requests. Their programs must stop once `is_closing` is true.
     """
 
     def __init__(
@@ -134,6 +139,7 @@ class Executor:
         self._stored: dict[SourcePartition, int] = {}
         self._counts: Counter[str] = Counter()
         self._has_published = False
+        self.is_closing = False
 
     def step(self) -> int:
         """Read requests, start those that are due, and collect and report results.
@@ -157,6 +163,7 @@ class Executor:
                 "actions_rest", f"{self._memory.pause.owner} paused all actions: {self._memory.pause.reason}"
             )
         count += self._collect() + self._tell()
+        self._renew()
         self._store()
         return count
 
@@ -166,6 +173,7 @@ class Executor:
         self._collect()
         if self._leads():
             self._tell()
+            self._renew()
         time.sleep(0.02)
         return all(task.running is None for task in self._tasks.values())
 
@@ -177,17 +185,25 @@ class Executor:
         ]
 
     def close(self) -> None:
-        """Wait briefly for running requests, then close. The next executor handles the unfinished ones as in doubt."""
-        over = time.monotonic() + _GRACE_S
+        """Wait briefly for running requests, then stop their programs and close.
+
+        The next executor handles the unfinished ones as in doubt.
+        """
+        self._drain(_GRACE_S)
+        self.is_closing = True
+        self._drain(_STOP_S)
+        self._pool.shutdown(wait=False, cancel_futures=True)
+        self._need.close()
+        self._reader.close()
+        self._memory.close()
+
+    def _drain(self, duration_s: float) -> None:
+        over = time.monotonic() + duration_s
         with suppress(FinalityError):
             while any(task.running is not None for task in self._tasks.values()) and time.monotonic() < over:
                 self._collect()
                 self._tell()
                 time.sleep(0.05)
-        self._pool.shutdown(wait=False, cancel_futures=True)
-        self._need.close()
-        self._reader.close()
-        self._memory.close()
 
     def _take(self) -> int:
         """Read new requests, unless too many are already waiting."""
@@ -399,6 +415,25 @@ class Executor:
         for ident in ended:
             del self._tasks[ident]
         return len(ended)
+
+    def _renew(self) -> None:
+        """Renew each request whose program still runs, once a third of its expiry has passed.
+
+        The fold keeps no timer for an operator's request.
+        """
+        now_ns = self._clock.wall_ns()
+        due = [
+            task
+            for task in self._tasks.values()
+            if task.running is not None
+            and not task.order.requested_by
+            and self._actions[task.order.tenant, task.order.action].spec.runs_work
+            and now_ns - task.renewed_ns >= max(int(task.order.expires_after) // 3, _SHORTEST_RENEWAL_NS)
+        ]
+        if jobs := {task.order.id + STILL_RUNNING: task.order.job for task in due}:
+            self._answers.tell(dict.fromkeys(jobs, True), jobs)
+        for task in due:
+            task.renewed_ns = now_ns
 
     def _end(self, task: _Task, state: State, answer: str) -> None:
         """Finish a request without executing it."""

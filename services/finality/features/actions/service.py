@@ -106,12 +106,15 @@ def executor_of(
 
     def work(action: Action, order: Order, is_again: bool) -> Result:
         owners = namespace_owners(context, tenants(notes.notes, clock.wall_ns()).union(tenant for tenant, _ in actions))
-        return carry_out(action, ExecutionContext(context.actions, action.spec, order, is_again=is_again), owners)
+        means = ExecutionContext(
+            context.actions, action.spec, order, is_again=is_again, is_closing=lambda: executor.is_closing
+        )
+        return carry_out(action, means, owners)
 
     for warning in filter(None, map(scope_warning, actions.values())):
         SERVICE_LOG.event("scope_unstated", warning, "warning")
     SERVICE_LOG.event("actions", f"loaded {counted(len(actions), 'action')}", count=len(actions))
-    return Executor(
+    executor: Executor = Executor(
         KafkaGroupReader(site.kafka, site.names.group("executor"), f"{context.namespace}.", (topic,), over_gap),
         ExecutorState(notes, clock),
         actions,
@@ -126,3 +129,4 @@ def executor_of(
         epoch=lambda: known.active.epoch if (known := active.epoch()) else first_epoch,
         restored_at=control.restored_at,
     )
+    return executor

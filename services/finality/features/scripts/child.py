@@ -113,10 +113,14 @@ class Child:
                 raise
             os.execve("/bin/sh", ["sh", "-c", 'exec "$@"', "sh", *command], variables)
 
-    def wait(self, timeout_s: float, grace_s: float, resized: Callable[[], None]) -> Exit:
-        """Wait for the command. After `timeout_s`, unless that is 0, send SIGTERM, and after `grace_s` more SIGKILL."""
+    def wait(self, timeout_s: float, grace_s: float, resized: Callable[[], None], must_end: bool = False) -> Exit:
+        """Wait for the command. After `timeout_s`, unless that is 0, send SIGTERM, and after `grace_s` more SIGKILL.
+
+        With `must_end`, SIGKILL also follows a SIGTERM that this process has forwarded.
+        """
         signal.setitimer(signal.ITIMER_REAL, timeout_s)
         kill_at = 0.0
+        has_timed_out = False
         received = set[int]()
         family: set[int] = set()
         while not (ended := os.wait4(self._pid, os.WNOHANG))[0]:
@@ -124,7 +128,9 @@ class Child:
             received.add(number)
             if number == signal.SIGWINCH:
                 resized()
-            if number == signal.SIGALRM and timeout_s:
+            is_ordered = number == signal.SIGTERM and must_end and not kill_at
+            if is_ordered or (number == signal.SIGALRM and (timeout_s or kill_at)):
+                has_timed_out |= not (is_ordered or kill_at)
                 family = _living(family | {self._pid}, self._pid) | {self._pid}
                 self._send(signal.SIGKILL if kill_at else signal.SIGTERM, family)
                 self._send(signal.SIGCONT, family)
@@ -148,7 +154,7 @@ class Child:
         # Other programs may share the cgroup. systemd terminates a whole unit after an OOM kill in it.
         was_killed = was_terminated or code in (-signal.SIGKILL, 128 + signal.SIGKILL)
         was_oom_killed = was_killed and _oom_kills() > self._oom_kills
-        return Exit(code, cpu, peak, bool(kill_at), bool(received & ENDING), was_terminated, was_oom_killed)
+        return Exit(code, cpu, peak, has_timed_out, bool(received & ENDING), was_terminated, was_oom_killed)
 
     def _next_signal(self) -> tuple[int, bool]:
         """Wait for a signal. Also return whether the terminal sent it, in which case the command received it too."""

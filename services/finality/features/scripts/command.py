@@ -27,11 +27,13 @@ from finality.features.scripts.systemd_unit import timed_out_unit
 _TIMED_OUT = 124  # as timeout(1) exits
 _LINE = 4_096  # characters of one line of metrics
 _NAMES = 1_000
+_ACTION_GRACE_S = 20.0  # The executor kills this process 30 s after its SIGTERM, and the report must be out by then.
 
 
 class _Limits(NamedTuple):
     timeout_s: float
     grace_s: float
+    is_action: bool
 
 
 class _Result(NamedTuple):
@@ -45,7 +47,9 @@ class _Result(NamedTuple):
 def execute(arguments: Arguments) -> int:
     """Run the command and return its exit code, or end with its signal. Raises `UsageError` before it starts."""
     timeout_s = seconds("--timeout", arguments.timeout) if arguments.timeout else 0.0
-    limits = _Limits(timeout_s, seconds("--kill-after", arguments.kill_after))
+    grace_s = seconds("--kill-after", arguments.kill_after)
+    is_action = bool(os.environ.get("FINALITY_ORDER"))
+    limits = _Limits(timeout_s, min(grace_s, _ACTION_GRACE_S) if is_action else grace_s, is_action)
     attempts = attempt_count(arguments.attempts)
     delay_s = seconds("--retry-delay", arguments.retry_delay)
     if not arguments.command[0]:
@@ -91,7 +95,7 @@ def _try(
     metrics = os.devnull
     with suppress(OSError):  # The command runs even without the error tail and the metrics file.
         os.fstat(2)
-        tail = None if arguments.no_tail else ErrorTail(has_errors_in_output)
+        tail = None if arguments.no_tail else ErrorTail(run.secrets(), has_errors_in_output)
     with suppress(OSError):
         descriptor, metrics = tempfile.mkstemp(prefix="finality-metrics-")
         os.close(descriptor)
@@ -111,7 +115,7 @@ def _try(
     if tail:
         tail.start()
     run.begin()
-    ended = child.wait(limits.timeout_s, limits.grace_s, tail.resize if tail else lambda: None)
+    ended = child.wait(limits.timeout_s, limits.grace_s, tail.resize if tail else lambda: None, limits.is_action)
     usage, hung = agent.end()
     is_copied = tail is None or tail.finish(1)
     _take_metrics(run, metrics)

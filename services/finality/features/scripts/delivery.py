@@ -13,7 +13,7 @@ from urllib.parse import urlencode
 
 from finality.features.scripts.api_endpoint import MAX_URLS, ApiEndpoint, urls_in
 from finality.features.scripts.background import Background
-from finality.features.scripts.spool import MAX_AGE_S, MAX_REPORTS, Spool, default_folder, has_key
+from finality.features.scripts.spool import MAX_REPORTS, Spool, default_folder, has_key
 
 _REPORTS = "script-runs"
 _BATCH = 100
@@ -59,9 +59,6 @@ class Delivery:
         body = json.dumps({**report, **self.spooled_fields()}).encode()
         try:
             self.spool.add(body)
-            if dropped := self.spool.trim():
-                limits = f"{MAX_REPORTS} reports for {MAX_AGE_S // 86_400} days"
-                self.warnings.append(f"dropped {dropped} unsent reports, because the spool keeps at most {limits}")
         except OSError as error:
             self.spool_trouble = error.strerror or type(error).__name__
             self._unstored[self.spool.folder / f"unstored-{report['phase']}"] = body
@@ -72,6 +69,21 @@ class Delivery:
 
     def flush(self) -> bool:
         """Send all waiting reports, oldest first, and return whether none is left that this process may send."""
+        is_sent = self._send_all()
+        self.trim()
+        return is_sent
+
+    def trim(self) -> None:
+        """Keep the spool within its limit. Call it only after an attempt to send."""
+        if dropped := self.spool.trim():
+            self.warnings.append(f"dropped {dropped} unsent reports, because the spool keeps at most {MAX_REPORTS}")
+
+    @property
+    def is_denied(self) -> bool:
+        """Whether the API has rejected the token, so that another attempt with it cannot help."""
+        return self._status in _DENIED
+
+    def _send_all(self) -> bool:
         for tenant, reports in self.written_without_token(self.spool).items():
             batches = (dict(reports[start : start + _BATCH]) for start in range(0, len(reports), _BATCH))
             if not all(self._send(batch, tenant) for batch in batches):
@@ -94,11 +106,13 @@ class Delivery:
         """
         return (not self._status or self._status >= 500) and self.spool.waiting_s() < _GAP_S
 
-    def outlook(self) -> str:
+    def outlook(self, has_sender: bool) -> str:
         """Say what will happen to a report that was added and could not be sent."""
         if self.spool_trouble:
             return f"it is lost, because the spool {self.spool.folder} is unusable: {self.spool_trouble}"
-        if self._status not in _DENIED:
+        if has_sender:
+            return "it will be sent in the background, or by the next call with the same settings"
+        if not self.is_denied:
             return "it will be sent by the next call with the same settings that reaches Finality"
         if not self._token:
             return f"it will be sent by the next call that has a token for the tenant {self.tenant or 'default'}"
@@ -108,7 +122,7 @@ class Delivery:
 
     def remedy(self) -> str:
         """Say what the user can do after `flush` has failed."""
-        if self._status not in _DENIED:
+        if not self.is_denied:
             return "try again later"
         whose = f" for the tenant {self.tenant}" if self.tenant else ""
         return f"set FINALITY_TOKEN to a valid token{whose} that may send reports"

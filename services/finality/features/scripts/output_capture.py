@@ -34,6 +34,15 @@ class Capture:
         del self._tail[:-_TAIL_BYTES]
         self.size += len(chunk)
 
+    def followed_by(self, chunk: bytes) -> Capture:
+        """Return a copy to which `chunk` is appended."""
+        copy = Capture()
+        copy.size = self.size
+        copy._head = self._head
+        copy._tail = self._tail[:]
+        copy.add(chunk)
+        return copy
+
     def last_lines(self) -> str:
         """Return the end of the output, without a line that has lost its start."""
         kept = self._tail[-_TAIL_BYTES:]

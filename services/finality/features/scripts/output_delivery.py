@@ -34,7 +34,10 @@ class OutputDelivery:
             with suppress(OSError):
                 self._spool.add(self._unspooled)
                 self._unspooled = b""
-                self._spool.trim()
+
+    def trim(self) -> None:
+        """Keep the spooled outputs within their limit."""
+        self._spool.trim()
 
     def flush(self) -> None:
         """Send the outputs, newest first, or discard them if the API keeps none. Call it after the reports are sent."""

@@ -13,9 +13,12 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from finality.core.error_excerpt import end_with_error
+from finality.core.error_line import without_colours
 from finality.core.errors import UsageError
 from finality.features.scripts.background import Background, keep_trying, retry_for
+from finality.features.scripts.environment_secrets import EnvironmentSecrets
 from finality.features.scripts.output_capture import CapturedText
+from finality.features.scripts.start_sender import start_sender
 
 if TYPE_CHECKING:
     from finality.features.scripts.delivery import Delivery
@@ -92,6 +95,10 @@ class ReportedRun:
         """Whether Finality's URL is known."""
         return bool(self._url)
 
+    def secrets(self) -> EnvironmentSecrets:
+        """Return what no report may contain. A Python program can change its environment during the run."""
+        return EnvironmentSecrets(dict(os.environ), self._token)
+
     def retry(self, run_id: str) -> None:
         """Make this the next attempt of an earlier run. Call it before `begin`. Raises `UsageError` for a bad ID."""
         if not re.fullmatch(RUN_ID, run_id):
@@ -117,7 +124,8 @@ class ReportedRun:
 
     def label(self, labels: Mapping[str, str]) -> None:
         """Set the labels of both reports. Call it before `begin`. Raises `UsageError` for an invalid label."""
-        self._labels = dict(check_labels(labels))
+        mask = self.secrets().mask
+        self._labels = {name: mask(value) for name, value in check_labels(labels).items() if mask(name) == name}
 
     def metric(self, name: str, value: float | str) -> None:
         """Add a metric to the final report, or replace it. A value that is no number is reported as unreadable."""
@@ -150,8 +158,11 @@ class ReportedRun:
             return
         elapsed = time.monotonic_ns() - self._began
         deadline = time.monotonic() + WAIT_S
-        metrics = self._metrics | {name: _decimal(value) for name, value in measured.items()}
-        text = end_with_error(self._without_token(message).strip(), MAX_TAIL).encode(errors="replace").decode()
+        secrets = self.secrets()
+        own = {name: value for name, value in self._metrics.items() if secrets.mask(name) == name}
+        metrics = {name: "" if secrets.is_secret(value) else value for name, value in own.items()}
+        metrics |= {name: _decimal(value) for name, value in measured.items()}
+        text = end_with_error(secrets.mask(without_colours(message)).strip(), MAX_TAIL)
         ending = {"phase": phase, "reason": reason, "message": text, "end": self._start + elapsed}
         ending["metrics"] = {name: value for name, value in metrics.items() if value}
         ending["unreadable"] = [name for name, value in metrics.items() if not value]
@@ -183,22 +194,28 @@ class ReportedRun:
         sending = Background(send)
         outputs = self._stored_output(delivery, ending["phase"], ending["end"])
         sending.wait(max(deadline - time.monotonic(), 0))
+        if not results:  # The first attempt is still waiting for a response.
+            delivery.trim()
         for line in dict.fromkeys(line for one in self._deliveries for line in one.warnings):
             self._warn(line)
         if not any(results):
             trouble = delivery.trouble or f"no response within {WAIT_S:g} s"
-            self._warn(f"the report of {self.name} was not sent ({trouble}); {delivery.outlook()}")
+            can_be_sent = not (delivery.is_denied or delivery.spool_trouble)
+            has_sender = can_be_sent and start_sender(delivery.spool.folder, self._url, self._token, self._tenant)
+            self._warn(f"the report of {self.name} was not sent ({trouble}); {delivery.outlook(has_sender)}")
         elif any(one.keeps_output is not None for one in self._deliveries):
             delivery.keeps_output = any(one.keeps_output for one in self._deliveries)
             Background(outputs.flush).wait(max(deadline - time.monotonic(), 0))
-
-    def _without_token(self, text: str) -> str:
-        return text.replace(self._token, "[token]") if self._token else text
+        outputs.trim()
 
     def _stored_output(self, delivery: Delivery, phase: str, end: int) -> OutputDelivery:
         from finality.features.scripts.output_delivery import OutputDelivery
 
-        hide = self._without_token
+        secrets = self.secrets()
+
+        def hide(text: str) -> str:
+            return secrets.mask(without_colours(text))  # A colour code can interrupt a secret.
+
         streams = [CapturedText(hide(one.head), one.omitted, hide(one.tail)) for one in self.output]
         outputs = OutputDelivery(delivery)
         outputs.add({"name": self.name, "id": self.id, "start": self._start, "end": end, "phase": phase}, streams)

@@ -13,6 +13,7 @@ _CORE = (
     "core/error_excerpt.py",
     "core/error_line.py",
     "core/errors.py",
+    "core/known_secrets.py",
     "core/spark_launcher_ids.py",
     "core/contracts/parse_durations.py",
     "core/contracts/quantity.py",

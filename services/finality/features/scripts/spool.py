@@ -9,7 +9,6 @@ from contextlib import suppress
 from pathlib import Path
 
 MAX_REPORTS = 1_000
-MAX_AGE_S = 7 * 86_400
 
 
 def default_folder() -> Path:
@@ -53,25 +52,30 @@ class Spool:
         return partial.replace(path)
 
     def trim(self) -> int:
-        """Delete the oldest reports of all destinations beyond the limits, and return their number."""
-        paths = sorted(self.folder.glob(f"{self._pattern}*"))  # This includes partial files.
-        oldest = time.time_ns() - MAX_AGE_S * 10**9
-        excess = len(paths) - (self._most or MAX_REPORTS)
-        dropped = [path for place, path in enumerate(paths) if place < excess or int(path.name[:20]) < oldest]
+        """Delete the oldest reports of all destinations beyond the limit, and return their number."""
+        paths = []
+        with suppress(OSError):
+            self._check()
+            paths = sorted(self.folder.glob(f"{self._pattern}*"))  # This includes partial files.
+        dropped = paths[: -(self._most or MAX_REPORTS)]
         for path in dropped:
             self.remove(path)
         return len(dropped)
 
-    def oldest(self, most: int) -> dict[Path, bytes]:
-        """Return the oldest reports, or nothing if the folder is unusable."""
+    def waiting(self) -> list[Path]:
+        """Return the files of this spool's reports, oldest first, or nothing if the folder is unusable."""
         with suppress(OSError):
-            return _read([path for path in self._paths() if has_key(path, self.keys)][:most])
-        return {}
+            return [path for path in self._paths() if has_key(path, self.keys)]
+        return []
+
+    def oldest(self, most: int) -> dict[Path, bytes]:
+        """Return the oldest reports."""
+        return _read(self.waiting()[:most])
 
     def waiting_s(self) -> float:
         """Return for how long the oldest report has waited, or 0 if there is none."""
         now_ns = time.time_ns()
-        return max(((now_ns - int(path.name[:20])) / 10**9 for path in self.oldest(1)), default=0.0)
+        return max(((now_ns - int(path.name[:20])) / 10**9 for path in self.waiting()[:1]), default=0.0)
 
     def others(self) -> dict[Path, bytes]:
         """Return the reports that have none of this spool's keys, oldest first.

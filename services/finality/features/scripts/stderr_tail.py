@@ -1,4 +1,4 @@
-"""Copies a command's error output to ours, and remembers its beginning and its end.
+"""Copies a command's error output to ours, and remembers its beginning and its end, with secrets masked.
 
 If our error output is a terminal, the command gets a pseudo-terminal, so that it keeps its colours and progress bars.
 
@@ -18,6 +18,7 @@ from contextlib import suppress
 
 from finality.core.error_line import without_colours
 from finality.features.scripts.background import Background
+from finality.features.scripts.environment_secrets import EnvironmentSecrets, MaskedStream
 from finality.features.scripts.output_capture import Capture, CapturedText
 
 _CHUNK = 65_536
@@ -30,14 +31,14 @@ class ErrorTail:
     `redirections` maps each copied descriptor of the command to its replacement.
     """
 
-    def __init__(self, has_errors_in_output: bool = False) -> None:
+    def __init__(self, secrets: EnvironmentSecrets, has_errors_in_output: bool = False) -> None:
         if _shares_destination():
-            self._streams = [_Stream(2, (1, 2))]
+            self._streams = [_Stream(2, (1, 2), secrets)]
         elif has_errors_in_output:
             os.fstat(1)
-            self._streams = [_Stream(2, (2,)), _Stream(1, (1,))]
+            self._streams = [_Stream(2, (2,), secrets), _Stream(1, (1,), secrets)]
         else:
-            self._streams = [_Stream(2, (2,))]
+            self._streams = [_Stream(2, (2,), secrets)]
         self.redirections = {number: inlet for one in self._streams for number, inlet in one.redirections.items()}
 
     def resize(self) -> None:
@@ -60,14 +61,14 @@ class ErrorTail:
         return "\n".join(stream.text() for stream in self._streams).strip()
 
     def output(self) -> list[CapturedText]:
-        """The beginning and the end of each copied stream, as the command wrote them."""
-        return [stream.kept.text() for stream in self._streams]
+        """The beginning and the end of each copied stream."""
+        return [stream.kept().text() for stream in self._streams]
 
 
 class _Stream:
     """Copies some of the command's descriptors to one of ours, the destination."""
 
-    def __init__(self, destination: int, descriptors: tuple[int, ...]) -> None:
+    def __init__(self, destination: int, descriptors: tuple[int, ...], secrets: EnvironmentSecrets) -> None:
         self._destination = destination
         self._has_standard_output = 1 in descriptors
         self._outlet, self._inlet = os.openpty() if os.isatty(destination) else os.pipe()
@@ -77,7 +78,8 @@ class _Stream:
             termios.tcsetattr(self._inlet, termios.TCSANOW, modes)
             self.resize()
         self._stopped, self._stop = os.pipe()
-        self.kept = Capture()
+        self._masking = MaskedStream(secrets)
+        self._kept = Capture()
         self.redirections = dict.fromkeys(descriptors, self._inlet)
 
     def resize(self) -> None:
@@ -93,8 +95,11 @@ class _Stream:
         os.write(self._stop, b".")
         return self._copying.wait(seconds)
 
+    def kept(self) -> Capture:
+        return self._kept.followed_by(self._masking.rest())
+
     def text(self) -> str:
-        text = without_colours(self.kept.last_lines())
+        text = without_colours(self.kept().last_lines())
         lines = [line.rstrip("\r").rpartition("\r")[2] for line in text.split("\n")]
         return re.sub(r"[\x00-\x08\x0b-\x1f\x7f]", "", "\n".join(lines)).strip()
 
@@ -120,7 +125,7 @@ class _Stream:
             chunk = os.read(self._outlet, _CHUNK)
         except OSError:  # This is how a pseudo-terminal ends.
             return False
-        self.kept.add(chunk)
+        self._kept.add(self._masking.add(chunk))
         try:
             _write(self._destination, chunk)
         except OSError:  # The report needs the error output even if the destination is closed.

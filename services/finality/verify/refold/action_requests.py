@@ -91,6 +91,10 @@ class Orders:
     def answered(self, job: Job, answer: dict[str, Any]) -> None:
         """Handle an executor's response."""
         job.rare = True
+        world = self.world
+        if world.fold_version >= 7 and answer["command"] == f"{job.command}/running" and (rule := self._ordered(job)):
+            job.timers["command"] = world.start(job.key, "command", rule["expires"])
+            store_request(job, rule["on"], world.log_time - world.ahead + rule["expires"])
         if job.command in ("", "-") or answer["command"] != job.command:
             return
         rule = self._ordered(job)

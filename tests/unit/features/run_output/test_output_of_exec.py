@@ -52,7 +52,7 @@ def test_a_failure_keeps_the_first_and_the_last_lines_without_the_token(site):
     output = site.output(site.publish())
     lines = output["text"].splitlines()
     assert lines[0] == "WARNING: the cause"
-    assert lines[output["error_line"] - 1] == "ERROR: [token] denied"
+    assert lines[output["error_line"] - 1] == "ERROR: *** denied"
     assert len(output["cuts"]) == 1
     assert spooled(site) == []
 

@@ -72,7 +72,7 @@ def test_streams_and_the_exit_code_pass_through_and_are_reported(case):
     assert done.stderr == b"a\xff\n\x1b[31mdenied: %s\x1b[0m\n" % os.environ["FINALITY_TOKEN"].encode()
     event = ending(case)
     assert event.series == "backup"
-    assert event.message == "a\ufffd\ndenied: [token]"
+    assert event.message == "a\ufffd\ndenied: ***"
     assert event.metrics.items() >= {"rows": "12", "ratio": "0.001", "exit_code": "3"}.items()
     assert int(event.metrics["peak_memory_bytes"]) > 10**5 > float(event.metrics["cpu_seconds"])
     assert [(key.split("/")[0], one.phase) for key, one in folded(case.events).items()] == [("acme", "FAILED")]

@@ -11,6 +11,8 @@ from finality.cli.main import command_line
 from support.api.api_case import ApiCase
 from support.api.intake_case import IntakeCase
 from support.servers.environments import conda_programs
+from support.spool_senders import senders_of
+from support.waiting import until
 
 
 @pytest.fixture(scope="module")
@@ -28,9 +30,8 @@ def program(tmp_path_factory):
 def run(program, *words, python=sys.executable, **variables):
     """`-I -S` leaves out every installed package."""
     words = [python, "-I", "-S", program, *words]
-    return subprocess.run(
-        words, env={"PATH": "/usr/bin:/bin", **variables}, capture_output=True, text=True, check=False
-    )
+    variables = {"PATH": "/usr/bin:/bin", "FINALITY_BACKGROUND": "none", **variables}
+    return subprocess.run(words, env=variables, capture_output=True, text=True, check=False)
 
 
 @pytest.mark.parametrize("version", ["own", pytest.param("3.9", marks=pytest.mark.release)])
@@ -65,6 +66,13 @@ def test_it_reports_spools_and_flushes(program, version, tmp_path):
         both = given | {"FINALITY_URL": f"{away['FINALITY_URL']},{given['FINALITY_URL']}"}
         assert run(program, "exec", "--flush", **both).returncode == 0
         assert ("later", "SUCCEEDED") in {(event.series, event.phase) for event in case.events}
+
+        case.is_down = True
+        secret = {"FINALITY_BACKGROUND": "", "DB_PASSWORD": "Tr4ced-9fK2"}
+        with senders_of(tmp_path / "spool"):
+            run(program, "exec", "--name=outage", "sh", "-c", "echo $DB_PASSWORD >&2; exit 1", **given, **secret)
+            case.is_down = False
+            until(lambda: ("outage", "***") in {(event.series, event.message) for event in case.events}, "the report")
 
 
 @pytest.mark.parametrize(

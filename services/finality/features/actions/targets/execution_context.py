@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import os
-import signal
 import subprocess
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
 from typing import Any, NamedTuple
 
@@ -14,6 +13,7 @@ from finality.features.actions.action_file import Secret, Spec
 from finality.features.actions.action_request import Order
 from finality.features.actions.http_client import Http, Refused
 from finality.features.actions.placeholders import fill, fill_address, fill_tree, values_of
+from finality.features.actions.targets.program_end import wait_for_program
 from finality.formats.text_files import read_text_file
 from finality.outbound.proxy_and_tls import Route
 from finality.settings import ActionOptions
@@ -37,7 +37,7 @@ class Ran(NamedTuple):
 
 
 class TimedOut(Refused):
-    """A program was killed because it exceeded the action's timeout."""
+    """A program was stopped because it exceeded the action's timeout."""
 
 
 def secret_text(secret: Secret | None) -> str:
@@ -63,10 +63,17 @@ class ExecutionContext:
     `told` records what was done, in readable form. `is_rehearsal` means that nothing is changed. `is_again` means that
     an earlier attempt, such as one by a crashed executor, may have executed the request. `is_rerun` means that a job
     that the target starts must carry the mark that docs/monitor/RERUNS.md specifies, and `mark` is its usual form.
+    `is_closing` returns whether the executor is shutting down, which must not wait for hours of work.
     """
 
     def __init__(
-        self, options: ActionOptions, spec: Spec, order: Order, is_rehearsal: bool = False, is_again: bool = False
+        self,
+        options: ActionOptions,
+        spec: Spec,
+        order: Order,
+        is_rehearsal: bool = False,
+        is_again: bool = False,
+        is_closing: Callable[[], bool] = lambda: False,
     ) -> None:
         self.order = order
         self.values = values_of(order)
@@ -76,6 +83,7 @@ class ExecutionContext:
         self.mark = f"finality-{order.id}"
         self.timeout_s = spec.timeout_s
         self._options = options
+        self._must_stop = is_closing if spec.runs_work else lambda: False
         self.told: list[str] = []
 
     def http(self, ca_file: str = "") -> Http:
@@ -169,10 +177,9 @@ class ExecutionContext:
             )
         except (OSError, ValueError) as error:
             raise Refused(f"{words[0]} cannot be run: {getattr(error, 'strerror', None) or error}") from None
-        try:
-            output, _ = process.communicate(timeout=self.timeout_s)
-        except subprocess.TimeoutExpired:
-            os.killpg(process.pid, signal.SIGKILL)
-            process.communicate()
-            raise TimedOut(f"it took more than {self.timeout_s:g} s and was ended") from None
-        return Ran(process.returncode, output.decode("utf-8", "replace").strip())
+        output, is_in_time = wait_for_program(process, self.timeout_s, self._must_stop)
+        if not is_in_time and self._must_stop():
+            raise Refused("it was stopped, because the executor shut down")
+        if not is_in_time:
+            raise TimedOut(f"it took more than {self.timeout_s:g} s and was stopped; raise the action's timeout")
+        return Ran(process.returncode, output)
