@@ -3,12 +3,14 @@
 import json
 from random import Random
 
+from msgspec.structs import replace
+
 from finality.core.log.accept_input import Home
 from finality.core.quorum.replica import Replica
 from finality.core.records import EVENT, KIND
-from property.test_fold_two_ways import compare
 from support.histories.drawn import HOME, History
 from support.histories.retried_runs import retried_history
+from support.histories.three_ways import compare
 
 
 def with_renewals(history, rng):
@@ -23,7 +25,7 @@ def with_renewals(history, rng):
             job = rng.choice(waiting)
             timer = job.extra.command_timer
             answer = {"command": f"{job.extra.command}/running", "ok": True}
-            records.append(record._replace(value=json.dumps({"job": job.key, "answers": answer}).encode()))
+            records.append(replace(record, value=json.dumps({"job": job.key, "answers": answer}).encode()))
             replica.feed(records[-1])
             restarted += job.extra.command_timer not in (0, timer)
         else:
@@ -36,6 +38,6 @@ def test_both_implementations_renew_requests_alike():
     restarted = 0
     for seed in range(30):
         history, count = with_renewals(retried_history(seed, 150, "ticks")[0], Random(seed))
-        compare(history, states_every=3)
+        compare(history, restore_every=23)
         restarted += count
     assert restarted > 10

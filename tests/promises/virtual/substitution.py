@@ -174,6 +174,7 @@ def _threads(installation):
         return SimpleNamespace(wait=lambda seconds=None: True)
 
     return {
+        "api.access.connection_owner:can_tell_users": lambda: True,
         "api.analysis.pool:WorkerPool": lambda *_: InProcess(),
         "api.access.token_refresher:repeat": repeat,
         "kafka.client.concurrent_calls:map_concurrently": lambda work, items: list(map(work, items)),
