@@ -21,7 +21,8 @@ def main(connection: Connection, cpu_s: float, idle_s: float) -> None:
     The kernel kills the process with SIGPROF when a call has used `cpu_s`, even inside a library.
     """
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    os.nice(5)
+    with suppress(OSError):  # A sandbox may forbid this.
+        os.nice(5)
     with suppress(OSError):  # If memory runs out, Linux should kill this process first.
         Path("/proc/self/oom_score_adj").write_text("1000", "ascii")
     with suppress(EOFError, ConnectionError):
