@@ -15,6 +15,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
 from finality.core.errors import AccessDenied, FinalityError, Retry
 from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.errors import error_of, translate
+from finality.kafka.client.msk_login import how_to_grant
 from finality.kafka.client.shared_fetch import close_in_background
 
 _TIMEOUT_S = 10.0
@@ -105,5 +106,5 @@ class GroupOffsets:
     def _failed(self, error: KafkaError) -> FinalityError:
         self.discard()
         if error.code() == KafkaError.GROUP_AUTHORIZATION_FAILED:
-            return AccessDenied(f"this user lacks READ on {self._where}; run 'finality setup apply --acls'")
+            return AccessDenied(f"this user lacks READ on {self._where}; {how_to_grant(self._settings.options)}")
         return translate(error, self._where)

@@ -24,6 +24,7 @@ from finality.features.archive.layout import FORMAT, SEGMENT_BYTES, Span, Stream
 from finality.features.archive.notes_topic_copy import NotesWriter
 from finality.features.archive.store import Store
 from finality.kafka.client.errors import TopicAbsent
+from finality.kafka.client.msk_login import how_to_grant
 from finality.kafka.client.read_to_end import describe, end_offsets, last_records, read_to_end, start_offsets
 from finality.kafka.setup.permissions import Right, missing_rights
 from finality.kafka.snapshots_topic import continued_snapshots, read_checkpoint
@@ -93,7 +94,7 @@ class ArchiveWriter:
         """Archive the notes topic. It comes last, so that it includes the results of the archived action requests."""
         if missing := missing_rights(site.kafka, [Right("topic", site.names.notes, False, "READ")]):
             text = f"the archive lacks the notes, because the archiver needs {missing[0]} at {site.name}"
-            FAILURES.report(TASK_FAILED, "archive-notes", f"{text}; run 'finality setup apply --acls'")
+            FAILURES.report(TASK_FAILED, "archive-notes", f"{text}; {how_to_grant(site.kafka.options)}")
             return
         FAILURES.resolve(TASK_FAILED, "archive-notes")
         stream = self._stream_of(site)

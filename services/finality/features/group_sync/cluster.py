@@ -8,6 +8,7 @@ from finality.consumer.output_partition import OutputPartition, open_partition
 from finality.core.errors import AccessDenied, DependencyError
 from finality.core.names import Names
 from finality.kafka.client.connection import KafkaSettings
+from finality.kafka.client.msk_login import how_to_grant
 from finality.kafka.group_offsets import GroupOffsets
 from finality.kafka.output_clients import OutputLookup
 
@@ -20,6 +21,7 @@ class Cluster:
         self.groups = {group: GroupOffsets(settings, group) for group in groups}
         self.lookup = OutputLookup(settings, names.group("group-sync"))
         self._names = names
+        self._advice = how_to_grant(settings.options)
 
     def generations(self, kinds: Collection[str]) -> dict[str, list[str]]:
         """Return the topics of each kind, the newest generation first.
@@ -31,7 +33,7 @@ class Cluster:
         if hidden := [kind for kind in kinds if not found[kind]]:
             topic = self._names._replace(generation=1).topic(hidden[0])
             if self.lookup.is_forbidden(topic):
-                raise AccessDenied(f"this user lacks READ on {topic} at {self.site}; run 'finality setup apply --acls'")
+                raise AccessDenied(f"this user lacks READ on {topic} at {self.site}; {self._advice}")
             raise DependencyError(f"{self.site} has no {hidden[0]} topic")
         return found
 

@@ -20,6 +20,13 @@ _PASSING = ("Throttling", "ThrottlingException", "RequestLimitExceeded", "IDPCom
 _HOST = re.compile(r"\bkafka(?:-serverless)?\.([a-z0-9-]+)\.amazonaws\.com")
 
 
+def how_to_grant(options: Mapping[str, str]) -> str:
+    """Return the advice for a missing permission. Kafka's ACLs do not apply to a login with IAM."""
+    if options.get("sasl.mechanism") == MSK_IAM:
+        return "allow that in the role's IAM policy, as docs/operate/CLUSTERS.md shows"
+    return "run 'finality setup apply --acls'"
+
+
 def with_msk_login(options: Mapping[str, str]) -> dict[str, Any]:
     """Return the client options with MSK IAM translated to OAUTHBEARER.
 
