@@ -81,7 +81,8 @@ def apply(
     """Create the topics and the genesis record at every site. It is safe to run this again.
 
     The first five options cannot be changed later, and an existing installation supplies those that you leave out. A
-    site that is new in the configuration is added as with 'finality site add'.
+    site that is new in the configuration is added as with 'finality site add'. Topics with one replica are set to flush
+    every record to disk.
 
     Example: finality setup apply --partitions 8
     """
@@ -215,7 +216,7 @@ def check(
     for name, site in sites.items():
         found = []
         try:
-            found += admin.check(site)
+            found += admin.check(site, optional_sources=source_names(context))
             found += check_servers(context, name)
         # Usually the site is not set up yet. Report the findings so far, and still check the servers.
         except UsageError as error:

@@ -22,8 +22,9 @@ from finality.kafka.client import read_to_end as offsets
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.errors import translate
 from finality.kafka.client.read_to_end import end_offsets, read_to_end
-from finality.kafka.setup.create_topics import Applied, KafkaSite, apply, check, read_genesis
-from finality.kafka.setup.topic_plan import new_genesis
+from finality.kafka.setup.cluster_topics import options_of
+from finality.kafka.setup.create_topics import Applied, KafkaSite, apply, check, read_genesis, require_plan
+from finality.kafka.setup.topic_plan import DISPOSABLE, new_genesis
 from support.servers.kafka_case import TIMEOUT_S, KafkaCase, fresh_name
 from support.waiting import until
 
@@ -206,6 +207,27 @@ def test_check_reports_every_planted_difference(kafka: KafkaCase) -> None:
     assert deltas["partitions"] == ("3", "4")
     assert deltas["max.message.bytes"] == ("1048588", "1179660")
     assert check(sites["dr"]) == []
+
+
+def test_setup_makes_single_replicas_flush_unless_their_data_is_disposable(kafka: KafkaCase) -> None:
+    sites = two_sites(kafka)
+    site = sites["primary"]
+    set_up(sites, wish(), ["borg"])
+    ordinary = [site.names.topic("log"), site.names.raw("borg")]
+    disposable = site.names.topic("input")
+    for topic in ordinary:
+        alter(kafka, topic, "flush.messages", "9223372036854775807")  # This is Kafka's default.
+
+    def reported() -> list[tuple[str, str]]:
+        return [(row.topic, row.setting) for row in check(site, optional_sources=["borg", "absent"])]
+
+    until(lambda: reported() == [(topic, "flush.messages") for topic in ordinary], "both differences")
+    require_plan(site, ["log"], PARTITIONS)  # The services of an upgraded site start meanwhile.
+    set_up(sites, wish(), ["borg"])
+    until(lambda: not reported(), "the correction")
+    options = options_of(kafka.admin, site, [*ordinary, disposable], TIMEOUT_S)
+    intervals = {topic: own["flush.messages"] for topic, own in options.items()}
+    assert intervals == dict.fromkeys(ordinary, "1") | {disposable: DISPOSABLE}
 
 
 def alter(kafka: KafkaCase, topic: str, name: str, value: str) -> None:

@@ -110,6 +110,7 @@ def test_msk_express_takes_old_records(site, is_kafka3):
     admin = open_admin(here.settings, "test")
     options = options_of(admin, KafkaSite(here.settings, None), ["express.log"], 30)["express.log"]
     assert (OLDER in options) == is_kafka3
+    assert options["flush.messages"] == "1", "this broker is alone"
     assert options.get(OLDER) != str(DAY_MS)
     here.shows_a_failed_run()
     assert here.accepts_an_old_record("express.deltas")

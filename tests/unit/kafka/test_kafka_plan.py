@@ -11,10 +11,12 @@ from finality.core.errors import UsageError
 from finality.core.log.genesis import Parameters, decode_genesis, encode_genesis
 from finality.core.names import PLAIN_TOPICS, Names
 from finality.kafka.setup.topic_plan import (
+    DISPOSABLE,
     Difference,
     TopicPlan,
     compare,
     genesis_differences,
+    missing_flush,
     new_genesis,
     topics,
     write_limit,
@@ -177,6 +179,18 @@ def test_raw_topic_is_checked_only_for_message_size() -> None:
     assert compare(plan, 99, 1, {**plan.config, "retention.ms": "1", "cleanup.policy": "compact"}) == []
     found = compare(plan, 4, 3, {**plan.config, "max.message.bytes": "9999999"})
     assert [d.setting for d in found] == ["max.message.bytes"]
+
+
+@pytest.mark.parametrize("interval", ["9223372036854775807", "2"])
+def test_only_a_topic_with_one_replica_must_flush_every_record(interval) -> None:
+    config = {"flush.messages": interval}
+    assert missing_flush("ns.log", 1, config) == [Difference("ns.log", "flush.messages", interval, "1")]
+    assert missing_flush("ns.log", 2, config) == []
+
+
+@pytest.mark.parametrize("config", [{"flush.messages": "1"}, {"flush.messages": DISPOSABLE}, {}])
+def test_a_topic_that_flushes_is_disposable_or_lacks_the_option_needs_no_change(config) -> None:
+    assert missing_flush("ns.log", 1, config) == []
 
 
 def test_genesis_has_majority_quorums_and_round_trips() -> None:

@@ -1,4 +1,4 @@
-"""Creates a site's missing topics, and describes the existing ones.
+"""Creates a site's missing topics, makes those with one replica flush every record, and describes the existing ones.
 
 A cluster may reject some topic options, because its owner or provider fixes them. The topic is then created without
 exactly those, and each is reported. The values that the cluster uses instead are compared with the plan later.
@@ -27,8 +27,16 @@ from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.errors import TopicAbsent, error_of, translate
 from finality.kafka.client.read_to_end import end_offsets
 from finality.kafka.client.watch import ask
-from finality.kafka.setup.refused_settings import report_dropped, warn, without_refused
-from finality.kafka.setup.topic_plan import CLUSTERS_OWN, IN_SYNC, TopicPlan, compare, older_age_limit
+from finality.kafka.setup.refused_settings import describe_differences, report_dropped, warn, without_refused
+from finality.kafka.setup.topic_plan import (
+    CLUSTERS_OWN,
+    IN_SYNC,
+    Difference,
+    TopicPlan,
+    compare,
+    missing_flush,
+    older_age_limit,
+)
 
 _REFUSED = (KafkaError.INVALID_CONFIG, KafkaError.POLICY_VIOLATION, KafkaError.INVALID_REQUEST)
 _BUSY_FACTOR = 4
@@ -52,11 +60,12 @@ def create_missing(admin: AdminClient, site: KafkaSite, plans: list[TopicPlan], 
     """Create the missing topics, and return their names. It retries while brokers are starting.
 
     If the topics are created outside Finality, it waits for them, and raises `DependencyError` for those that do not
-    appear.
+    appear. Each planned topic with one replica, new or not, flushes every record afterwards.
     """
     names = [plan.name for plan in plans]
     if not site.creates:
         _await_leaders(admin, site, names, timeout_s, "create them as shown by `finality setup plan`")
+        _turn_on_flush(admin, site, names, timeout_s)
         return []
     created: list[str] = []
     reduced: dict[str, TopicPlan] = {}
@@ -74,6 +83,7 @@ def create_missing(admin: AdminClient, site: KafkaSite, plans: list[TopicPlan], 
     _await_leaders(admin, site, names, timeout_s, "check that the brokers are running")
     for name in created:  # A busy broker is named as a partition's leader long before it serves that partition.
         once_ready(partial(end_offsets, site.settings, name), timeout_s)
+    _turn_on_flush(admin, site, names, timeout_s)
     if created:
         with suppress(UsageError):  # This user may not read the settings.
             new = [plan for plan in plans if plan.name in created]
@@ -186,9 +196,38 @@ def _complete_settings(admin: AdminClient, site: KafkaSite, plans: Sequence[Topi
         if plan.replication == CLUSTERS_OWN:
             differences += [row for row in compare(plan, *there[name], options) if row.setting == IN_SYNC]
         for found in differences:
-            change = ConfigEntry(found.setting, found.wanted, incremental_operation=AlterConfigOpType.SET)
-            resource = ConfigResource(ConfigResource.Type.TOPIC, name, incremental_configs=[change])
-            admin.incremental_alter_configs([resource])[resource].exception(timeout_s)
+            _correct(admin, [found], timeout_s)
+
+
+def unflushed(admin: AdminClient, site: KafkaSite, names: list[str], timeout_s: float) -> list[Difference]:
+    """Return a difference for each of these topics that has one replica and does not flush every record."""
+    there = describe_topics(admin, site, names, timeout_s)
+    single = [name for name, (_, replicas) in there.items() if replicas == 1]
+    options = options_of(admin, site, single, timeout_s)
+    return [row for name in single for row in missing_flush(name, 1, options[name])]
+
+
+def _turn_on_flush(admin: AdminClient, site: KafkaSite, names: list[str], timeout_s: float) -> None:
+    """This follows the creation, because only an existing topic shows its replicas and its broker's flush interval."""
+    try:
+        found = once_ready(partial(unflushed, admin, site, names, timeout_s), timeout_s)
+    except UsageError:  # This user may not read the settings.
+        return
+    if left := _correct(admin, found, timeout_s):
+        warn(
+            f"Kafka at {site.settings.servers} did not accept a change: {describe_differences(left)}; run 'finality "
+            "setup apply' as a user who may alter topic settings, or set log.flush.interval.messages=1 in the broker"
+        )
+
+
+def _correct(admin: AdminClient, differences: list[Difference], timeout_s: float) -> list[Difference]:
+    """Set one option in each of several topics to its wanted value, and return the changes that failed."""
+    changes = {}
+    for row in differences:
+        entry = ConfigEntry(row.setting, row.wanted, incremental_operation=AlterConfigOpType.SET)
+        changes[ConfigResource(ConfigResource.Type.TOPIC, row.topic, incremental_configs=[entry])] = row
+    futures = admin.incremental_alter_configs(list(changes), request_timeout=timeout_s) if changes else {}
+    return [changes[resource] for resource, future in futures.items() if future.exception(timeout_s + 1)]
 
 
 def _await_leaders(admin: AdminClient, site: KafkaSite, names: list[str], timeout_s: float, advice: str) -> None:

@@ -8,8 +8,8 @@ repeated, concurrent and interrupted runs all reach the same result. Readers ign
 
 A standby's input stays empty until its copier fills it, and so does a later topic generation.
 
-Existing topics are never changed. `check` reports their differences, and `apply` rejects them at a site that has no
-input yet.
+The only change to an existing topic is that one with a single replica starts to flush every record. `check` reports all
+differences, and `apply` rejects the others at a site that has no input yet.
 """
 
 from __future__ import annotations
@@ -30,7 +30,14 @@ from finality.kafka.client.connection import KafkaSettings, open_admin
 from finality.kafka.client.errors import TopicAbsent
 from finality.kafka.client.read_to_end import end_offsets, first_record, read_to_end, start_offsets
 from finality.kafka.setup.broker_limits import broker_limits
-from finality.kafka.setup.cluster_topics import KafkaSite, create_missing, describe_topics, once_ready, options_of
+from finality.kafka.setup.cluster_topics import (
+    KafkaSite,
+    create_missing,
+    describe_topics,
+    once_ready,
+    options_of,
+    unflushed,
+)
 from finality.kafka.setup.refused_settings import describe_differences, warn
 from finality.kafka.setup.replication_factor import copies_of
 from finality.kafka.setup.topic_plan import (
@@ -173,14 +180,20 @@ def require_inputs(site: KafkaSite, record: GenesisRecord) -> None:
         raise UsageError(f"topic {topic}, partition {empty[0]} has no genesis; run `finality setup apply`")
 
 
-def check(site: KafkaSite, sources: Iterable[str] = (), timeout_s: float = _TIMEOUT_S) -> list[Difference]:
+def check(
+    site: KafkaSite, sources: Iterable[str] = (), timeout_s: float = _TIMEOUT_S, *, optional_sources: Iterable[str] = ()
+) -> list[Difference]:
     """Return every difference between a site's topics and the plan.
 
-    Raises `UsageError` if the site is not set up.
+    The topics of `optional_sources` may be absent, and are checked only for their flush. Raises `UsageError` if the
+    site is not set up.
     """
     record = read_genesis(site.settings, site.names)
     admin = open_admin(site.settings, "setup")
-    found = _compare(admin, site, _plans(admin, site, record.genesis.partitions, timeout_s, sources), timeout_s)
+    plans = _plans(admin, site, record.genesis.partitions, timeout_s, sources)
+    found = _compare(admin, site, plans, timeout_s)
+    names = [*(plan.name for plan in plans), *map(site.names.raw, optional_sources)]
+    found += unflushed(admin, site, list(dict.fromkeys(names)), timeout_s)
     if harmless := [row for row in found if row.is_harmless]:
         warn(f"Kafka at {site.settings.servers} has a harmless difference: {describe_differences(harmless)}")
     found = [row for row in found if not row.is_harmless]

@@ -10,7 +10,7 @@ import logging
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache
 
-from finality.kafka.setup.topic_plan import COMPACTION_LAG, IN_SYNC, KEEPING, Difference, TopicPlan, compare
+from finality.kafka.setup.topic_plan import COMPACTION_LAG, FLUSH, IN_SYNC, KEEPING, Difference, TopicPlan, compare
 
 Accepts = Callable[[Sequence[TopicPlan]], set[str]]  # It returns the names of the topics that the cluster would create.
 
@@ -24,6 +24,7 @@ _RISKS = {
     "retention.ms": "Kafka could delete records that are still needed",
     "unclean.leader.election.enable": "acknowledged records could be lost when a broker fails",
     IN_SYNC: "the failure of one broker could lose acknowledged records or stop all writes",
+    FLUSH: "a power cut could lose acknowledged records, which have only one replica",
     COMPACTION_LAG: "a starting service may have to read its saved state more than once, but loses no data",
 }
 
