@@ -1,4 +1,6 @@
-# This file runs two sites on one machine. Start them with: docker compose up --wait
+# This file runs two sites on one machine, for drills. Start them with: docker compose up --wait
+# It publishes Kafka and Valkey on 127.0.0.1 without a password, so every user of the machine can read and change all
+# data. For real jobs, use deploy/compose/small.yaml, or add deploy/compose/secured/compose.yaml.
 # To run finality commands on the host: export FINALITY_CONFIG=deploy/compose/host.toml
 # Every service follows the role of its site, so a takeover needs only the commands in docs/recover/TAKEOVER.md.
 # On the network `link`, each site reaches the other's Kafka. To interrupt replication:
@@ -23,9 +25,10 @@ x-service: &service
     - &settings ${COMPOSE_SETTINGS:-./deploy/compose/finality.toml}:/etc/finality/finality.toml:ro
   depends_on: {setup: {condition: service_completed_successfully}}
 
-x-indexed: &indexed # These services use the job index, which is in PostgreSQL if the configuration has index.url.
+x-indexed: &indexed # Each of these services has its own job index, unless the configuration has index.url.
   <<: *service
   environment: &indexed-environment {<<: *environment, PGPASSWORD: "${POSTGRES_PASSWORD:-finality}"}
+  volumes: [*settings, "index-primary:/var/lib/finality"]
 
 x-voter: &voter # The voters of a site keep their finished runs in one volume, each in files of its own.
   <<: *service
@@ -33,42 +36,13 @@ x-voter: &voter # The voters of a site keep their finished runs in one volume, e
   volumes: [*settings, "state-primary:/var/lib/finality"]
 
 x-kafka: &kafka
-  image: ${KAFKA_IMAGE:-apache/kafka:4.1.0}
-  restart: unless-stopped
-  stop_grace_period: 60s
-  mem_limit: 1g
-  healthcheck:
-    test: ["CMD", "bash", "-c", "exec 3<>/dev/tcp/127.0.0.1/9092"]
-    interval: 2s
-    timeout: 5s
-    retries: 60
+  extends: {file: deploy/compose/servers.yaml, service: kafka}
 
 x-kafka-settings: &kafka-settings
-  KAFKA_NODE_ID: 1
-  KAFKA_PROCESS_ROLES: broker,controller
-  KAFKA_CONTROLLER_QUORUM_VOTERS: 1@localhost:9093
   KAFKA_LISTENERS: INSIDE://:9092,HOST://:19092,CONTROLLER://:9093
-  KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: INSIDE:PLAINTEXT,HOST:PLAINTEXT,CONTROLLER:PLAINTEXT
-  KAFKA_INTER_BROKER_LISTENER_NAME: INSIDE
-  KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
-  KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: 1
-  KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR: 1
-  KAFKA_TRANSACTION_STATE_LOG_MIN_ISR: 1
-  KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS: 0
-  KAFKA_AUTO_CREATE_TOPICS_ENABLE: "false"
-  KAFKA_LOG_DIRS: /var/lib/kafka/data
-  KAFKA_HEAP_OPTS: -Xms256m -Xmx512m
 
 x-valkey: &valkey
-  image: ${VALKEY_IMAGE:-valkey/valkey:9}
-  command: [valkey-server, --protected-mode, "no", --save, "", --maxmemory-policy, noeviction]
-  restart: unless-stopped
-  mem_limit: 512m
-  healthcheck:
-    test: ["CMD", "bash", "-c", "exec 3<>/dev/tcp/127.0.0.1/6379; echo PING >&3; read -t 2 r <&3; [[ $$r == +PONG* ]]"]
-    interval: 2s
-    timeout: 5s
-    retries: 30
+  extends: {file: deploy/compose/servers.yaml, service: valkey}
 
 services:
   kafka-primary:
@@ -96,7 +70,7 @@ services:
     ports: ["127.0.0.1:26379:6379"]
     networks: [dr]
 
-  setup: # This creates the topics, and leaves existing ones unchanged.
+  setup: # This creates the topics, and keeps the records of existing ones.
     <<: *service
     command: [setup, apply, --partitions, "${PARTITIONS:-8}"]
     restart: "no"
@@ -135,20 +109,20 @@ services:
     networks: [primary, link]
   validator: # This sends job alerts. Its gRPC job stream rejects all callers until an API token exists.
     <<: *indexed
-    command: [run, validator, --listen, "0.0.0.0:8090"]
+    command: [run, validator, --listen, "0.0.0.0:8090", --index, /var/lib/finality/validator.sqlite]
     environment: {<<: *indexed-environment, FINALITY_START_LOCKED: "true"}
     ports: ["127.0.0.1:8090:8090"]
     networks: [primary, dr]
   api: &api # Create an API token first, and then run: docker compose --profile api up --wait
     <<: *indexed
     profiles: [api]
-    command: [run, api, --listen, "0.0.0.0:8080"]
+    command: [run, api, --listen, "0.0.0.0:8080", --index, /var/lib/finality/api.sqlite]
     ports: ["127.0.0.1:8080:8080"]
     networks: [primary, dr]
   scaler: # This reports fleet sizes to KEDA or another autoscaler.
     <<: *indexed
     profiles: [scaling]
-    command: [run, scaler, --listen, "0.0.0.0:8091"]
+    command: [run, scaler, --listen, "0.0.0.0:8091", --index, /var/lib/finality/scaler.sqlite]
     ports: ["127.0.0.1:8091:8091"]
     networks: [primary]
   # This container also runs an API, which reaches the placer on loopback and needs a token. See
@@ -156,8 +130,7 @@ services:
   placer:
     <<: *indexed
     profiles: [placement]
-    command: [serve, --only, "api,placer", --listen, "0.0.0.0:8080"]
-    working_dir: /var/tmp # serve writes its job index below this folder.
+    command: [serve, --only, "api,placer", --listen, "0.0.0.0:8080", --index, /var/lib/finality/placer.sqlite]
     ports: ["127.0.0.1:8082:8080"]
     networks: [primary, dr]
   executor: &executor # This runs the actions in deploy/compose/actions when a contract requests them.
@@ -199,6 +172,7 @@ services:
     <<: *indexed
     profiles: [postgres]
     command: [run, indexer]
+    volumes: [*settings]
     depends_on:
       setup: {condition: service_completed_successfully}
       postgres: {condition: service_healthy}
@@ -224,11 +198,13 @@ services:
     networks: [dr, link]
   validator-dr:
     <<: *indexed
-    command: [run, validator, --site, dr]
+    command: [run, validator, --site, dr, --index, /var/lib/finality/validator.sqlite]
+    volumes: [*settings, "index-dr:/var/lib/finality"]
     networks: [primary, dr]
   api-dr:
     <<: *api
-    command: [run, api, --site, dr, --listen, "0.0.0.0:8080"]
+    command: [run, api, --site, dr, --listen, "0.0.0.0:8080", --index, /var/lib/finality/api.sqlite]
+    volumes: [*settings, "index-dr:/var/lib/finality"]
     ports: ["127.0.0.1:8081:8080"]
   executor-dr:
     <<: *executor
@@ -244,6 +220,8 @@ networks:
 
 volumes:
   archive:
+  index-primary:
+  index-dr:
   kafka-primary:
   kafka-dr:
   postgres:

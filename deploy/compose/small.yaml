@@ -3,9 +3,13 @@ name: finality-small
 
 services:
   kafka-primary:
-    extends: {file: ../../compose.yaml, service: kafka-primary}
+    extends: {file: servers.yaml, service: kafka}
+    environment: {KAFKA_ADVERTISED_LISTENERS: "INSIDE://kafka-primary:9092"}
+    volumes: ["kafka-primary:/var/lib/kafka/data"]
+    networks: [primary]
   valkey-primary:
-    extends: {file: ../../compose.yaml, service: valkey-primary}
+    extends: {file: servers.yaml, service: valkey}
+    networks: [primary]
   finality: # It reports itself as unhealthy, and serves no dashboard, until the first API token exists.
     image: ${FINALITY_IMAGE:-finality:latest}
     command: [serve, --listen, "0.0.0.0:8080", --partitions, "${PARTITIONS:-8}", --index, /var/lib/finality/index.sqlite]
@@ -25,7 +29,6 @@ services:
 
 networks:
   primary:
-  link:
 
 volumes:
   kafka-primary:

@@ -7,6 +7,7 @@ services:
     <<: *patient
     environment:
       KAFKA_BROKER_SESSION_TIMEOUT_MS: 120000
+      KAFKA_LOG_FLUSH_INTERVAL_MESSAGES: "9223372036854775806" # The data is disposable.
       KAFKA_HEAP_OPTS: -Xms256m -Xmx512m -XX:TieredStopAtLevel=1 # A short run never repays the optimizing compiler.
   kafka-dr: *broker
   valkey-primary: *patient

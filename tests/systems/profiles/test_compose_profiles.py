@@ -159,7 +159,7 @@ def test_the_profile_postgres_keeps_the_index_for_all_readers(project, site):
     site.job("run/shared", outcome="VIOLATED")
     DeployedSite(DR_API, site.token, site.logs).job("run/shared", outcome="VIOLATED")
     assert "run/shared" in project.compose("exec -T postgres pg_dump --username finality --data-only")
-    assert "sqlite" not in project.compose("exec -T api ls -R /var/tmp")
+    assert "sqlite" not in project.compose("exec -T api bash -c 'ls -l /proc/1/fd/ || true'")
     if project.is_secured:
         seen = project.compose("--profile '*' logs") + project.engine.sh("docker inspect $(docker ps -aq)")
         assert (SECRETS / "postgres.password").read_text().strip() not in seen
