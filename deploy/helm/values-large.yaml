@@ -18,6 +18,7 @@ voters:
   spread: DoNotSchedule
   existingSecret: finality-voters
   ownFiles: true
+  size: 5Gi
   resources: {requests: {cpu: "1", memory: 2Gi}, limits: {memory: 4Gi}}
 ingest:
   replicas: 4
@@ -26,7 +27,6 @@ projector:
   slots: 2
   resources: {requests: {cpu: "1", memory: 512Mi}, limits: {memory: 2Gi}}
 index:
-  persistent: true
   size: 20Gi  # This holds 15 million runs. For more, raise it, lower the setting index.retention_days, or set index.url.
 strimzi:
   enabled: true

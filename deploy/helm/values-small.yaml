@@ -6,5 +6,3 @@ config: |
   voters = ["r0"]
 serve:
   enabled: true
-index:
-  persistent: true # This needs a default StorageClass, or index.storageClass.

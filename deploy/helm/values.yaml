@@ -56,7 +56,7 @@ serviceAccount:
   # The chart creates an account RELEASE-WORKLOAD for each workload, with these annotations.
   annotations: {}
 
-# A Job creates the topics at each installation and upgrade. It leaves existing topics unchanged.
+# A Job creates the topics at each installation and upgrade. It keeps the records of existing topics.
 setup:
   enabled: true
   # You cannot change this number after the first installation.
@@ -79,11 +79,12 @@ serve:
   enabled: false
   resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 1Gi}}
 
-# The job index of serve, api, validator, scaler, placer and kubernetes. By default, each Pod builds its own, which
-# survives only a restart of the container. With `persistent`, it also survives a new Pod: these workloads then become
-# StatefulSets with one volume for each Pod.
+# The job index of serve, api, validator, scaler, placer and kubernetes. These workloads are StatefulSets with one volume
+# for each Pod.
 index:
-  persistent: false
+  # If false, each new Pod rebuilds the index from Kafka, which can take hours, and lacks the runs that Kafka has deleted.
+  persistent: true
+  # A run takes about 1 kB. Without `persistent`, each Pod requests this much ephemeral storage.
   size: 2Gi
   # If this is empty, the volumes use the cluster's default StorageClass.
   storageClass: ""
@@ -113,6 +114,12 @@ voters:
   # If true, each voter sees only its own files from voters.existingSecret. For example, r0 gets r0.toml as
   # finality.toml and r0.pem as signing.pem.
   ownFiles: false
+  # Each voter keeps its state files on a volume. If false, each new Pod rebuilds them from Kafka.
+  persistent: true
+  # A remembered run takes about 0.2 kB. Without `persistent`, each Pod requests this much ephemeral storage.
+  size: 2Gi
+  # If this is empty, the volumes use index.storageClass.
+  storageClass: ""
 ingest:
   # Set `external` to let an autoscaler choose the number. This also works for api, executor and indexer.
   replicas: 2
@@ -229,8 +236,7 @@ executor:
   secrets: ""
   resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 512Mi}}
 
-# The archiver copies the logs to the configuration's archive.location. For a bucket, add its port to
-# networkPolicy.ports. See docs/recover/VERIFY.md.
+# The archiver copies the logs to the configuration's archive.location. See docs/recover/VERIFY.md.
 archive:
   enabled: false
   # If the location is a folder, specify a PersistentVolumeClaim to mount at /archive. With `serve`, all Pods share it.
@@ -239,8 +245,7 @@ archive:
   secrets: ""
   resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1Gi}}
 
-# The collector polls the systems in the configuration's [collectors.NAME] tables. Add their ports to
-# networkPolicy.ports. See docs/sources/COLLECTORS.md.
+# The collector polls the systems in the configuration's [collectors.NAME] tables. See docs/sources/COLLECTORS.md.
 collector:
   enabled: false
   # The entries of this Secret become environment variables, which `token_env` refers to.
@@ -263,17 +268,19 @@ ingress:
   enabled: false
   host: ""
   className: ""
-  # This Secret holds the host's certificate.
+  # This Secret holds the host's certificate. An Ingress needs either this or `withoutTls`.
   tlsSecret: ""
+  # Set this to true if TLS ends elsewhere, such as at a load balancer. Otherwise tokens would travel unencrypted.
+  withoutTls: false
   annotations: {}
 
-# The policy allows incoming connections to the metrics and service ports, and outgoing ones to Kafka, Redis and DNS.
+# The policy allows incoming connections to the metrics and service ports, and outgoing ones to DNS and the ports below.
 networkPolicy:
   enabled: true
-  # The Pods may connect to these ports. Add those of your alert receivers, such as 443. Write a range as "8500-8599".
-  ports: [9092, 9093, 6379]
+  # The Pods may connect to these ports, which are those of Kafka, Redis, HTTPS and mail. Write a range as "8500-8599".
+  ports: [9092, 9093, 6379, 443, 465, 587]
   # This also allows the ports of the brokers and URLs in the configuration, unless that is in existingSecret.
-  fromConfig: auto
+  fromConfig: true
   # Only Pods that get a service account token may connect to these ports of the Kubernetes API server.
   apiServerPorts: [443, 6443]
 

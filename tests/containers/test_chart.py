@@ -35,7 +35,7 @@ def sites() -> dict[str, list[dict[str, Any]]]:
     on = {"enabled": True}
     extras = {"validator": on, "scaler": on, "executor": on | {"actions": {"a.yaml": "x"}, "secrets": "airflow"}}
     examples["small and more"] = examples["small"] | extras | {"strimzi": on}
-    examples["indexes"] = extras | {"api": on, "index": {"persistent": True, "storageClass": "fast"}}
+    examples["indexes"] = extras | {"api": on, "index": {"storageClass": "fast"}}
     return documents(default={}, standby=STANDBY, **examples)
 
 
@@ -54,7 +54,7 @@ def example(name: str) -> dict[str, Any]:
     [
         ("default", {"voter": 3}, {"ingest", "projector"}),
         ("large", {f"voter-{slot}": 3 for slot in range(4)}, {"ingest", "projector-0", "projector-1"}),
-        ("standby", {"voter": 3}, {"copier", "projector", "ingest", "validator"}),
+        ("standby", {"voter": 3}, {"copier", "projector", "ingest"}),
     ],
 )
 def test_a_site_is_rendered(
@@ -63,7 +63,8 @@ def test_a_site_is_rendered(
     rows = sites[kind]
     sets = of_kind(rows, "StatefulSet")
     deployments = of_kind(rows, "Deployment")
-    assert {name: spec["replicas"] for name, spec in sets.items()} == voters
+    indexed = {"validator": 1} if kind == "standby" else {}
+    assert {name: spec["replicas"] for name, spec in sets.items()} == voters | indexed
     assert deployments.keys() == services
     budgets = {name: spec["selector"] for name, spec in of_kind(rows, "PodDisruptionBudget").items()}
     assert budgets == {name: spec["selector"] for name, spec in (sets | deployments).items()}
@@ -123,6 +124,44 @@ def test_a_persistent_index_is_on_a_volume_that_outlives_the_pod(kind, names, si
         assert claim["spec"].get("storageClassName") == {"indexes": "fast"}.get(kind)
 
 
+@pytest.mark.parametrize(
+    ("kind", "name", "size", "storage_class"),
+    [("default", "voter", "2Gi", None), ("large", "voter-3", "5Gi", None), ("indexes", "voter", "2Gi", "fast")],
+)
+def test_a_voters_state_files_are_on_a_volume(kind, name, size, storage_class, sites):
+    workload = of_kind(sites[kind], "StatefulSet")[name]
+    (claim,) = workload["volumeClaimTemplates"]
+    pod = workload["template"]["spec"]
+    assert {"name": "FINALITY_STATE_DIR", "value": "/var/tmp/state"} in pod["containers"][0]["env"]
+    assert {"name": claim["metadata"]["name"], "mountPath": "/var/tmp"} in pod["containers"][0]["volumeMounts"]
+    assert claim["metadata"]["name"] not in [volume["name"] for volume in pod["volumes"]]
+    assert claim["spec"]["resources"]["requests"]["storage"] == size
+    assert claim["spec"].get("storageClassName") == storage_class
+
+
+def test_without_volumes_a_pod_requests_their_size_unless_its_resources_name_one() -> None:
+    values = {
+        "voters": {"persistent": False, "size": "7Gi"},
+        "index": {"persistent": False, "size": "3Gi"},
+        "api": {"enabled": True},
+        "ingest": {"resources": {"requests": {"ephemeral-storage": "5Mi"}}},
+        "projector": {"resources": {"limits": {"ephemeral-storage": "9Mi"}}},
+    }
+    rows = documents(own=values)["own"]
+    assert "volumeClaimTemplates" not in json.dumps(rows)
+    requested = {
+        name: spec["template"]["spec"]["containers"][0]["resources"]["requests"].get("ephemeral-storage")
+        for name, spec in (of_kind(rows, "Deployment") | of_kind(rows, "StatefulSet")).items()
+    }
+    assert requested == {"voter": "7Gi", "api": "3Gi", "ingest": "5Mi", "projector": None}
+
+
+@pytest.mark.parametrize(("replicas", "interval"), [(1, "1"), (2, None)])
+def test_strimzi_flushes_topics_that_have_one_replica(replicas, interval) -> None:
+    rows = documents(own={"strimzi": {"enabled": True, "replicas": replicas}})["own"]
+    assert {spec["config"].get("flush.messages") for spec in of_kind(rows, "KafkaTopic").values()} == {interval}
+
+
 ONE_SITE = '[sites.primary]\nvoters = ["r0"]\n[sites.primary.kafka]\n"bootstrap.servers" = "a:1"\n# [sites.dr]\n'
 ADDRESSES = {
     "site": "east",
@@ -149,8 +188,9 @@ FOR_FAILOVER = {"ingest", "projector", "copier", "validator"}
 )
 def test_a_release_with_a_second_site_has_the_services_of_both_roles(values, deployments) -> None:
     rows = documents(own=values)["own"]
-    assert of_kind(rows, "Deployment").keys() == deployments
-    for spec in (of_kind(rows, "Deployment") | of_kind(rows, "StatefulSet")).values():
+    workloads = of_kind(rows, "Deployment") | of_kind(rows, "StatefulSet")
+    assert workloads.keys() == deployments | {"voter"}
+    for spec in workloads.values():
         variables = spec["template"]["spec"]["containers"][0].get("env", ())
         assert ({"name": "FINALITY_FOLLOW_ROLE", "value": "true"} in variables) == (deployments >= FOR_FAILOVER)
 
@@ -173,13 +213,13 @@ def test_a_site_that_took_over_reads_the_old_sources_too() -> None:
 
 def test_api_has_a_service_and_a_volume_for_its_index() -> None:
     rows = documents(own={"api": {"enabled": True, "replicas": 2}})["own"]
-    deployment = of_kind(rows, "Deployment")["api"]
+    deployment = of_kind(rows, "StatefulSet")["api"]
     pod = deployment["template"]["spec"]
     assert refusals(pod) == []
     assert deployment["replicas"] == 2
     assert pod["containers"][0]["readinessProbe"]["httpGet"] == {"path": "/readyz", "port": "http"}
     assert {"name": "scratch", "mountPath": "/var/tmp"} in pod["containers"][0]["volumeMounts"]
-    assert {"name": "scratch", "emptyDir": {}} in pod["volumes"]
+    assert [claim["metadata"]["name"] for claim in deployment["volumeClaimTemplates"]] == ["scratch"]
     told = CliRunner().invoke(command_line(), [*pod["containers"][0]["args"], "--help"])
     assert told.exit_code == 0, told.output
     service = of_kind(rows, "Service")["api"]
@@ -188,7 +228,7 @@ def test_api_has_a_service_and_a_volume_for_its_index() -> None:
 
 
 def test_validator_has_a_service_and_an_open_port() -> None:
-    rows = documents(own={"validator": {"enabled": True}})["own"]
+    rows = documents(own={"validator": {"enabled": True}, "index": {"persistent": False}})["own"]
     deployment = of_kind(rows, "Deployment")["validator"]
     pod = deployment["template"]["spec"]
     assert refusals(pod) == []
@@ -202,7 +242,7 @@ def test_validator_has_a_service_and_an_open_port() -> None:
 
 
 def test_scaler_has_a_service_for_keda() -> None:
-    rows = documents(own={"scaler": {"enabled": True}})["own"]
+    rows = documents(own={"scaler": {"enabled": True}, "index": {"persistent": False}})["own"]
     deployment = of_kind(rows, "Deployment")["scaler"]
     pod = deployment["template"]["spec"]
     assert refusals(pod) == []

@@ -25,6 +25,7 @@ Rows = list[dict[str, Any]]
 ON = {"enabled": True}
 ADDRESSES = {"kafka": {"servers": "a:19092,b:29092"}, "redis": {"url": "redis://:word@redis:16379/0"}}
 RECEIVER = '[alerts.receivers.own]\nkind = "alertmanager"\nurl = "http://127.0.0.1:9099" # not http://old:81\n'
+USUAL_PORTS = {9092, 9093, 6379, 443, 465, 587}
 EXECUTOR = ON | {"jobNamespaces": ["batch"], "actions": {"a.yaml": "one"}}
 FLEETS = [
     {"fleet": "own", "service": "ingest", "maxReplicas": 8},
@@ -205,7 +206,7 @@ def test_values_of_the_previous_chart_start_and_grant_nothing_new(releases: dict
     kinds = {"Deployment", "Job", "NetworkPolicy", "Pod", "PodDisruptionBudget", "Secret", "Service", "StatefulSet"}
     assert {row["kind"] for row in rows} == kinds
     assert pods_of(rows).keys() == {"voter", "ingest", "projector"}
-    assert egress(rows, "try") == {9092, 9093, 6379}
+    assert egress(rows, "try") == USUAL_PORTS
     assert not configuration(rows, "config", tmp_path).kubernetes.enabled
 
 
@@ -221,7 +222,8 @@ def test_the_executor_may_create_jobs_and_restarts_for_a_changed_action(releases
 
 def test_autoscalers_ingress_and_monitoring(releases: dict[str, Rows]) -> None:
     rows = releases["options"]
-    assert {name for name, spec in of_kind(rows, "Deployment").items() if "replicas" not in spec} == {"ingest", "api"}
+    workloads = of_kind(rows, "Deployment") | of_kind(rows, "StatefulSet")
+    assert {name for name, spec in workloads.items() if "replicas" not in spec} == {"ingest", "api"}
     own, etl = (of_kind(rows, "ScaledObject")[name] for name in ("own", "etl"))
     assert own["scaleTargetRef"]["name"] == "try-ingest"
     assert etl["scaleTargetRef"]["name"] == "workers"
@@ -258,9 +260,24 @@ def test_the_network_policy_lets_each_receiver_and_sentinel_be_reached() -> None
         for kind, (settings, _) in receivers.items()
     }
     values["sentinel"] = ADDRESSES | {"redis": {"url": "sentinel://:word@one,two:26380,three/main/0"}}
-    usual = {9092, 9093, 6379, 19092, 29092, 16379}
+    values = {name: own | {"networkPolicy": {"ports": []}} for name, own in values.items()}
+    usual = {19092, 29092, 16379}
     added = {name: egress(rows, "try") - usual for name, rows in documents(**values).items()}
     assert added == {kind: ports for kind, (_, ports) in receivers.items()} | {"sentinel": {26379, 26380}}
+
+
+def test_alerts_can_leave_wherever_the_configuration_is() -> None:
+    found = documents(secret={"existingSecret": "own"}, config={"config": RECEIVER})
+    assert egress(found["secret"], "try") == USUAL_PORTS
+    assert egress(found["config"], "try") == USUAL_PORTS | {9099}
+
+
+def test_an_ingress_needs_a_choice_about_tls(releases: dict[str, Rows]) -> None:
+    ingress = ON | {"host": "finality.example.com"}
+    assert "set ingress.tlsSecret, or ingress.withoutTls=true" in rejection(own={"api": ON, "ingress": ingress})
+    rows = documents(own={"api": ON, "ingress": ingress | {"withoutTls": True}})["own"]
+    assert "tls" not in of_kind(rows, "Ingress")["try"]
+    assert of_kind(releases["options"], "Ingress")["try"]["tls"] == [{"hosts": [ingress["host"]], "secretName": "tls"}]
 
 
 def test_addresses_never_silently_replace_a_configuration() -> None:

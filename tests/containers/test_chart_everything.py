@@ -31,7 +31,7 @@ EVERYTHING |= {
     "ingest": {"alsoFrom": "dr"},
     "projector": {"slots": 2},
     "drill": {"schedule": "15 3 * * *", "claim": "reports"},
-    "ingress": ON | {"host": "finality.example.com", "annotations": {"example.com/size": "8m"}},
+    "ingress": ON | {"host": "finality.example.com", "tlsSecret": "tls", "annotations": {"example.com/size": "8m"}},
     "serviceAccount": {"annotations": ROLE},
     "extraConfig": "[index]\nretention_days = 40\n",
     "index": {"url": "postgresql://finality@a:6432,b/finality", "passwordSecret": "database", "persistent": True},
@@ -100,6 +100,18 @@ def test_every_pod_has_a_temporary_folder(releases, release) -> None:
         assert {"name": "scratch", "mountPath": "/var/tmp"} in pod["containers"][0]["volumeMounts"], name
         claims = [claim["metadata"] for claim in sets.get(name, {}).get("volumeClaimTemplates", ())]
         assert [volume["name"] for volume in (*pod["volumes"], *claims)].count("scratch") == 1, name
+
+
+@pytest.mark.parametrize("release", ["everything", "served", "addresses"])
+def test_an_empty_dir_has_a_storage_request_and_lets_the_autoscaler_remove_its_node(releases, release) -> None:
+    rows = releases[release]
+    temporary = {name: pod for name, pod in pod_specs(rows).items() if "emptyDir" in json.dumps(pod["volumes"])}
+    assert temporary
+    for name, pod in temporary.items():
+        assert pod["containers"][0]["resources"]["requests"]["ephemeral-storage"], name
+    for name, spec in (of_kind(rows, "Deployment") | of_kind(rows, "StatefulSet")).items():
+        volumes = annotations_of(spec["template"]).get("cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes")
+        assert volumes == ("scratch" if name in temporary else None), name
 
 
 def test_the_platform_can_choose_the_ids_of_every_pod_except_the_agent(releases) -> None:

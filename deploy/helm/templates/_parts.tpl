@@ -58,6 +58,7 @@ The pod of one service.
 */ -}}
 {{- define "finality.pod" -}}
 {{- $values := .root.Values -}}
+{{- $storage := include "finality.storage" . | fromJson -}}
 {{- $placer := and $values.placer.enabled (has .name (list "api" "placer" "serve")) -}}
 {{- $certificates := and $values.strimzi.enabled $values.strimzi.users .user -}}
 {{- $secrets := list (.own.existingSecret | default $values.existingSecret) .own.secrets (.archive).secrets (.collector).secrets -}}
@@ -69,8 +70,16 @@ The pod of one service.
 {{- end -}}
 metadata:
   labels: {{- include "finality.labels" . | nindent 4 }}
-  {{- if ne (toString $values.restartOnChange) "false" }}
+  {{- $restarts := ne (toString $values.restartOnChange) "false" }}
+  {{- /* A Job's pod keeps its node until it ends. */}}
+  {{- $isMovable := and .probes (not $storage.isClaim) }}
+  {{- if or $restarts $isMovable }}
   annotations:
+  {{- end }}
+  {{- if $isMovable }}
+    {{- include "finality.safeToEvict" . | nindent 4 }}
+  {{- end }}
+  {{- if $restarts }}
     checksum/config: {{ include "finality.config" .root | sha256sum }}
     {{- if .actions }}
     checksum/actions: {{ toJson $values.executor.actions | sha256sum }}
@@ -167,8 +176,10 @@ spec:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true
         capabilities: {drop: [ALL]}
-      {{- with .own.resources }}
-      resources: {{- toYaml . | nindent 8 }}
+      {{- if $storage.isClaim }}
+      resources: {{ toJson (.own.resources | default dict) }}
+      {{- else }}
+      resources: {{ include "finality.withEphemeralStorage" (dict "resources" .own.resources "size" $storage.size) }}
       {{- end }}
       volumeMounts:
         - name: config
@@ -238,7 +249,7 @@ spec:
               name: {{ include "finality.namespace" .root }}-{{ .user }}
               items: [{key: user.crt, path: user.crt}, {key: user.key, path: user.key}]
     {{- end }}
-    {{- if not (and .scratch $values.index.hasVolumes) }}
+    {{- if not $storage.isClaim }}
     - {name: scratch, emptyDir: {}}
     {{- end }}
 {{- end }}

@@ -2,6 +2,7 @@
 Completes the values in place. Every template includes this first.
 
 `helm upgrade --reuse-values` hides the defaults of a newer chart, so those of later values are repeated here.
+voters.persistent is left out, so that such an upgrade changes no immutable field.
 `auto` becomes true if kafka.servers is set. Earlier charts rejected that value, so an upgrade turns nothing on by itself,
 even with tools that only render the chart and cannot tell an upgrade from an installation. The exception is a release
 with a second site, which gets the services that a takeover needs.
@@ -25,9 +26,8 @@ with a second site, which gets the services that a takeover needs.
 {{- if and $values.failover.enabled (eq (toString $values.validator.enabled) "auto") }}
 {{- $_ := set $values.validator "enabled" true }}
 {{- end }}
-{{- range $section, $name := dict "api" "enabled" "validator" "enabled" "kubernetes" "enabled" "networkPolicy" "fromConfig" }}
-{{- $own := get $values $section }}
-{{- if eq (toString (get $own $name)) "auto" }}{{ $_ := set $own $name $auto }}{{ end }}
+{{- range $own := list $values.api $values.validator $values.kubernetes }}
+{{- if eq (toString $own.enabled) "auto" }}{{ $_ := set $own "enabled" $auto }}{{ end }}
 {{- end }}
 {{- /* Kubernetes cannot take the volume away from an existing StatefulSet, and serve is always one. */}}
 {{- $_ := set $values.index "hasVolumes" (and $values.index.persistent (or $values.serve.enabled (empty $values.index.url))) }}
@@ -56,7 +56,8 @@ checkBuild:
   enabled: false
   entries: 100000
   resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 2Gi}}
-index: {persistent: false, size: 2Gi, storageClass: "", url: "", passwordSecret: "", passwordKey: password}
+voters: {size: 2Gi, storageClass: ""}
+index: {persistent: true, size: 2Gi, storageClass: "", url: "", passwordSecret: "", passwordKey: password}
 indexer:
   replicas: 1
   resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 1Gi}}
@@ -84,8 +85,8 @@ placer:
   resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 1Gi}}
 executor: {jobNamespaces: []}
 scaler: {scaledObjects: []}
-ingress: {enabled: false, host: "", className: "", tlsSecret: "", annotations: {}}
-networkPolicy: {fromConfig: auto, apiServerPorts: [443, 6443]}
+ingress: {enabled: false, host: "", className: "", tlsSecret: "", withoutTls: false, annotations: {}}
+networkPolicy: {fromConfig: true, apiServerPorts: [443, 6443]}
 prometheusRule: {enabled: false, labels: {}}
 {{- end }}
 

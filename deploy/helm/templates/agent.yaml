@@ -62,9 +62,7 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]{{ if $own.ebpf }}, add: [BPF, PERFMON]{{ end }}}
-          {{- with $own.resources }}
-          resources: {{- toYaml . | nindent 12 }}
-          {{- end }}
+          resources: {{ include "finality.withEphemeralStorage" (dict "resources" $own.resources "size" "128Mi") }}
           volumeMounts:
             - {name: token, mountPath: /etc/agent, readOnly: true}
             - {name: cgroup, mountPath: /host/cgroup, readOnly: true}

@@ -47,6 +47,9 @@ spec: {{- .Files.Get "files/alerts.yaml" | fromYaml | toYaml | nindent 2 }}
 {{- with .Values.ingress }}
 {{- if .enabled }}
 {{- if not (or $.Values.api.enabled $.Values.serve.enabled) }}{{ fail "ingress.enabled needs api.enabled or serve.enabled" }}{{ end }}
+{{- if not (or .tlsSecret .withoutTls) }}
+{{- fail "an Ingress without TLS would expose the API tokens; set ingress.tlsSecret, or ingress.withoutTls=true if TLS ends elsewhere" }}
+{{- end }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress

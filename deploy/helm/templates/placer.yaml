@@ -88,7 +88,9 @@ spec:
   template:
     metadata:
       labels: {{- $labels | nindent 8 }}
-      annotations: {checksum/config: {{ toYaml $config | sha256sum | quote }}}
+      annotations:
+        checksum/config: {{ toYaml $config | sha256sum | quote }}
+        {{- include "finality.safeToEvict" . | nindent 8 }}
     spec:
       serviceAccountName: {{ quote $account }}
       automountServiceAccountToken: true
@@ -111,7 +113,7 @@ spec:
           readinessProbe: {httpGet: {path: /readyz, port: 10259, scheme: HTTPS}, periodSeconds: 5, timeoutSeconds: 5}
           {{- end }}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
-          resources: {{ .resources | default dict | toJson }}
+          resources: {{ include "finality.withEphemeralStorage" (dict "resources" .resources "size" "128Mi") }}
           volumeMounts:
             - {name: scheduler, mountPath: /etc/scheduler, readOnly: true}
             - {name: placer, mountPath: /etc/placer, readOnly: true}

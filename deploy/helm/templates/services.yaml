@@ -91,6 +91,7 @@ With serve.enabled, one workload replaces all others.
 {{- end }}
 {{- end }}
 {{- range $part := $parts }}
+{{- $storage := include "finality.storage" $part | fromJson }}
 ---
 apiVersion: apps/v1
 kind: {{ $part.kind }}
@@ -112,15 +113,16 @@ spec:
   selector:
     matchLabels: {{- include "finality.labels" $part | nindent 6 }}
   template: {{- include "finality.pod" $part | nindent 4 }}
-  {{- if and $part.scratch $.Values.index.hasVolumes }}
+  {{- if $storage.isClaim }}
+  {{- include "finality.requireSameClaims" $part }}
   volumeClaimTemplates:
     - metadata: {name: scratch}
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with $.Values.index.storageClass }}
+        {{- with $storage.storageClass }}
         storageClassName: {{ . | quote }}
         {{- end }}
-        resources: {requests: {storage: {{ $.Values.index.size | quote }}}}
+        resources: {requests: {storage: {{ $storage.size | quote }}}}
   {{- end }}
 ---
 apiVersion: policy/v1

@@ -1,6 +1,8 @@
 {{- if .Values.strimzi.enabled }}
 {{- $plan := include "finality.plan" . | fromJson }}
 {{- $copies := int .Values.strimzi.replicas }}
+{{- $durability := dict "min.insync.replicas" (ternary "2" "1" (ge $copies 3)) }}
+{{- if eq $copies 1 }}{{ $_ := set $durability "flush.messages" "1" }}{{ end }}
 {{- range $plan.topics }}
 ---
 apiVersion: kafka.strimzi.io/v1
@@ -12,7 +14,7 @@ metadata:
 spec:
   partitions: {{ if or (eq (int .partitions) 1) (eq .name (printf "%s.placement" (include "finality.namespace" $))) }}{{ int .partitions }}{{ else }}{{ $.Values.setup.partitions }}{{ end }}
   replicas: {{ $copies }}
-  config: {{- merge (dict "min.insync.replicas" (ternary "2" "1" (ge $copies 3))) .options | toYaml | nindent 4 }}
+  config: {{- merge (dict) $durability .options | toYaml | nindent 4 }}
 {{- end }}
 {{- if .Values.strimzi.users }}
 {{- $users := dict }}

@@ -101,7 +101,7 @@ def _add_volumes(cluster):
     here = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [NODE]}]}
     spec = {"storageClassName": "local", "capacity": {"storage": "2Gi"}, "accessModes": ["ReadWriteOnce"]}
     spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": [here]}}
-    for number in range(8):
+    for number in range(16):
         (path := cluster.folder / f"volume-{number}").mkdir()
         volume = {"metadata": {"name": path.name}, "spec": spec | {"local": {"path": str(path)}}}
         cluster.request("POST", "/api/v1/persistentvolumes", volume)

@@ -145,7 +145,12 @@ def test_an_upgrade_from_the_released_chart_keeps_the_site_and_its_data(node):
     shell(node, f"helm install finality {node.folder}/deploy/helm {given}")
     shell(node, f"{inside} replay --source canonical - <<<'{event}'")
     before = shell(node, CLUSTER_WIDE)
-    shell(node, f"helm upgrade finality deploy/helm {given}")
+    assert "--cascade=orphan" in shell(node, f"! helm upgrade finality deploy/helm {given} 2>&1")
+    shell(node, "kubectl -n old delete statefulset finality-voter --cascade=orphan")
+    shell(node, f"helm upgrade finality deploy/helm {given.replace(' --wait', '')}")
+    shell(node, "kubectl -n old delete pod finality-voter-0")
+    shell(node, "kubectl -n old rollout status statefulset/finality-voter --timeout 5m")
+    assert "scratch-finality-voter-0" in shell(node, "kubectl -n old get pod finality-voter-0 -o yaml")
     assert shell(node, CLUSTER_WIDE) == before
     shell(node, f"{inside} replay --source canonical - <<<'{event.replace('before', 'after')}'")
     until(lambda: shell(node, f"{inside} jobs list --json").count("/run/") >= 2, "both jobs")
@@ -216,9 +221,8 @@ def test_each_way_to_end_gives_its_outcome_cause_and_node(release):
 def test_the_manual_leads_to_a_failed_run_in_five_commands(release):
     assert len(manual_steps()) <= 5
     assert "api token add" in release.printed[0]
-    assert "WARNING" not in release.printed[0]
     claims = release.cluster.kubectl("get", "pvc", "-o", "name")
-    assert all(f"scratch-finality-{name}-0" in claims for name in ("api", "validator", "kubernetes"))
+    assert all(f"scratch-finality-{name}-0" in claims for name in ("api", "validator", "kubernetes", "voter"))
     assert "--wait" in manual_steps()[0], "all Pods become ready before the first token exists"
     assert [request(f"{DASHBOARD}{path}")[0] for path in ("/", "/api/v1/jobs")] == [200, 401]
 

@@ -51,12 +51,12 @@ SCENARIO["steps"] = [{"wait": "2s", "do": "takeover"}]
 
 
 class Release:
-    """The release `finality` in a namespace. notes: what Helm printed when it was installed."""
+    """The release `finality` in a namespace."""
 
     def __init__(self, cluster, namespace, values):
         self.cluster = cluster
         self.namespace = namespace
-        self.notes = self.helm("install", values)
+        self.helm("install", values)
 
     def helm(self, verb, values):
         (file := self.cluster.folder / "values.json").write_text(json.dumps(values))
@@ -145,7 +145,7 @@ def standby(node, site):
 
 def test_without_kafka_every_pod_runs_and_none_is_ready(release):
     """The scheduler needs only the API server."""
-    assert "WARNING: The job index is not kept" in release.notes
+    assert "scratch-finality-api-0" in release.kubectl("get pvc -o name")
     release.wait(lambda: len(rows := release.containers()) == 14 and all(row.get("started") for row in rows), "starts")
     time.sleep(12)  # Each readiness probe runs twice.
     assert {row["name"] for row in release.containers() if row["ready"]} <= {"scheduler"}
@@ -222,8 +222,7 @@ def test_a_drill_meets_its_goals_and_keeps_its_report(node, release, site):
 
 @shows_working("copier", "indexer")
 def test_the_standby_serves_the_replicated_jobs_from_postgresql(site, standby):
-    assert "WARNING" not in standby.notes
-    assert standby.kubectl("get pvc -o name") == ""
+    assert standby.kubectl("get pvc -o name").split() == ["persistentvolumeclaim/scratch-finality-voter-0"]
     site.send("default/canonical/shop/run/copied", "FAILED")
     standby.site(site.token).job("run/copied", outcome="VIOLATED")
     assert "sqlite" not in standby.kubectl("exec deployment/finality-api -- ls -R /var/tmp")
@@ -234,7 +233,7 @@ def test_after_a_switchover_the_second_site_reads_the_source_topics_of_the_first
     def send_to_the_first_site(name):
         event = json.dumps({"job": f"default/canonical/shop/run/{name}", "phase": "FAILED"})
         replay = "python3 -m finality replay --site primary --source canonical -"
-        release.kubectl(f"exec -i deployment/finality-api -- {replay} <<<'{event}'")
+        release.kubectl(f"exec -i statefulset/finality-api -- {replay} <<<'{event}'")
         standby.site(site.token).job(f"run/{name}", outcome="VIOLATED")
 
     standby.finality("deployment/finality-api", "site switchover")

@@ -70,6 +70,9 @@ def test_an_upgrade_from_the_released_chart_grants_nothing_new(empty, tmp_path):
 
     helm(empty, "install", "finality", released / "deploy" / "helm", *given)
     before = rights()
+    helm(empty, "upgrade", "finality", CHART, "-n", "old", "--reuse-values")
+    assert "--cascade=orphan" in start_helm(empty, "upgrade", "finality", CHART, *given).communicate(timeout=300)[0]
+    empty.kubectl("delete", "statefulset", "finality-voter", "-n", "old", "--cascade=orphan")
     helm(empty, "upgrade", "finality", CHART, *given)
     helm(empty, "upgrade", "finality", CHART, "-n", "old", "--reuse-values")
     assert rights() == before
