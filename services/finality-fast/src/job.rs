@@ -37,7 +37,8 @@ impl<'a> Metric<'a> {
         };
         let has_failed = event.attempt == 0 && matches!(event.phase, "FAILED" | "RETRYING");
         let origin = (if has_failed { -1 } else { event.attempt }, time.unwrap_or(NO_TIME));
-        (name != "finality.finish_by").then_some(Self { name, order, value, origin })
+        let has_rule = matches!(name, "finality.finish_by" | "finality.no_action" | "finality.time_limit");
+        (!has_rule).then_some(Self { name, order, value, origin })
     }
 
     /// Values are only compared here if this is equal.

@@ -13,6 +13,7 @@ import typer
 
 from finality.cli.check_import import apply_checks
 from finality.cli.contract_dry_run import MAX_RUNS, History, Source, check_input
+from finality.cli.machine_zone import machine_zone
 from finality.cli.namespaces import tenants_of
 from finality.cli.output import AsJson, note, plain, show_json, show_notes
 from finality.cli.progress import Bar
@@ -103,7 +104,8 @@ def suggest(
     elif crontab is not None:
         from finality.features.contracts.crontabs.suggest import suggest_from_crontab  # It loads the shell grammar.
 
-        found = suggest_from_crontab(crontab, _tenant_of_jobs(target, tenant), zone and preferred, system_crontab)
+        zone = preferred if zone else machine_zone()
+        found = suggest_from_crontab(crontab, _tenant_of_jobs(target, tenant), zone, system_crontab)
     elif files:
         declared = declared_source(mapping, source, tenants_of(target.ctx))
         records = FileRecords(files, source, zone, rules=rules_of(target.ctx), mapping=declared)

@@ -25,7 +25,6 @@ from finality.core.contracts.contract import Contract, Fault, compile_contract
 from finality.core.contracts.write_yaml import write_yaml
 from finality.core.errors import DependencyError
 from finality.core.plurals import counted
-from finality.features.contracts.blind_spots import time_limit_warnings
 from finality.features.contracts.files import FileContract, contract_files, read_all
 from finality.features.contracts.sentences import sentences_of
 from finality.features.contracts.written_form import written_form
@@ -55,7 +54,7 @@ def check(ctx: typer.Context, files: Files, as_json: AsJson = False) -> None:
 
     Example: finality contracts check nightly.yaml
     """
-    checked = [_solved(found) for found in read_all(files, tenants_of(ctx), advice=time_limit_warnings)]
+    checked = [_solved(found) for found in read_all(files, tenants_of(ctx))]
     if as_json:
         show_json({"files": [_row(*found) for found in checked]})
     else:

@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-import os
 import re
 import shlex
 import sys
-from contextlib import suppress
-from pathlib import Path
 from typing import Annotated, Any
-from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 import typer
 
 from finality.api.declarations import monitors as operations
 from finality.api.declarations.monitors import Monitor
+from finality.cli.machine_zone import machine_zone
 from finality.cli.output import AsJson, note, plain, show_json
 from finality.cli.target import Target, with_target
 from finality.core.errors import Failed, UsageError
@@ -82,7 +79,7 @@ def monitor(
     values["after"] = [one for one in after if one not in ("", "none")] if after else None
     try:
         if cron and not zone and not (update and _has_schedule(target, tenant, name)):
-            zone = _machine_zone()
+            zone = machine_zone()
         found = target.run(operations.propose_monitor, tenant, name, zone=zone, notify=notify, **values)
     except UsageError:
         _warn_of_unused_file(target)
@@ -167,13 +164,3 @@ def _warn_of_unused_file(target: Target) -> None:
     server = local_server_of((target.ctx.obj or {}).get("config"))
     if server is not None and server.problem:
         note(plain(f"warning: {server.problem}"))
-
-
-def _machine_zone() -> str:
-    """Return the name of this machine's time zone, which cron uses, or "UTC" if it is unknown."""
-    setting = os.environ.get("TZ", "").lstrip(":") or "/etc/localtime"
-    name = str(Path(setting).resolve()).rpartition("zoneinfo/")[2] if setting.startswith("/") else setting
-    with suppress(ZoneInfoNotFoundError, ValueError, OSError):
-        return "UTC" if name == "Etc/UTC" else ZoneInfo(name).key
-    note("this machine's time zone has no known name, so the schedule uses UTC; pass --zone for another one")
-    return "UTC"

@@ -14,6 +14,7 @@ from finality.core.records import KIND, Record
 from finality.features.alerts.rules.budgets import Budgets
 from finality.features.alerts.rules.misses_from_entries import Problems
 from finality.features.schedules import checker, input_runs
+from finality.features.schedules.hung_runs import HungRuns
 from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
 from finality.features.series.overview import Overview, Selection
 from finality.features.series.retirement_and_excuse_expiry import end_retirements
@@ -70,6 +71,7 @@ class WatchedSite(IndexedSite):
         series = SeriesSlots(self.jobs, self.registry)
         self.schedules = checker.ScheduleChecker(self, self.case.kept, self, jobs=self.jobs, series=series)
         self.schedules.watch(self._contracts)
+        self._hung_runs = HungRuns(self.jobs, self, self.schedules.send)
 
     def start(self, name, instance="prod", **fields):
         self._count += 1
@@ -96,6 +98,7 @@ class WatchedSite(IndexedSite):
             self.tick(at)
             self.case.now = max(self.case.now, at // 10**6)
             end_retirements(self.jobs, self.registry)
+            list(self._hung_runs.check(self._contracts))
             self.schedules.step()
             self.validate(3)
             self.problems.step()

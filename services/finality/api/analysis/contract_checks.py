@@ -12,7 +12,6 @@ from finality.core.contracts.contract import Contract, Fault
 from finality.core.contracts.kubernetes_resources import TenantOf
 from finality.core.contracts.read_yaml import load_contracts
 from finality.features.contracts.admission import faults_alone, faults_beside
-from finality.features.contracts.blind_spots import time_limit_warnings
 
 
 def check_contracts(text: str, tenant_of: TenantOf, applied: Sequence[Contract]) -> list[CheckedContract]:
@@ -47,5 +46,5 @@ def _beside(
     """Add the semantic faults of a well-formed contract. The contract becomes None if it would be rejected."""
     if contract is None:
         return None, faults
-    faults = [*faults, *faults_alone(contract), *faults_beside(contract, ruling), *time_limit_warnings(contract)]
+    faults = [*faults, *faults_alone(contract), *faults_beside(contract, ruling)]
     return (contract if all(fault.warning for fault in faults) else None), faults

@@ -259,7 +259,7 @@ class Check:
                 for reason, hint in predicate.doubts:
                     self._fault(place, reason, hint, warning=True)
                 return value
-            if language == "settle" and value == "none":
+            if language in ("settle", "deadline") and value == "none":
                 return value
             nanoseconds = self._duration(value)
         except ValueError as error:
@@ -271,7 +271,7 @@ class Check:
             return self._fault(place, shown + reason, suggestion)
         if nanoseconds == 0 and language == "settle":
             return "none"
-        if nanoseconds == 0 and language == "duration":
+        if nanoseconds == 0 and language in ("duration", "deadline"):
             return self._fault(place, "is zero", "use a longer duration or leave the key out")
         return format_duration(nanoseconds)
 
@@ -410,6 +410,10 @@ def _quoted(language: str, value: Any) -> str:
         return "write a single string"
     if language == "bound":
         return f"add a comparator and quotes, as in '>= {_shown(value)}'"
-    if language in ("duration", "pause", "settle") and isinstance(value, int) and not isinstance(value, bool):
+    if (
+        language in ("duration", "deadline", "pause", "settle")
+        and isinstance(value, int)
+        and not isinstance(value, bool)
+    ):
         return f"add a unit, as in {_shown(value)}s"
     return "put it in quotes"

@@ -19,6 +19,7 @@ from finality.core.contracts.field_types import (
     DURATION,
     BoundList,
     BoundText,
+    Deadline,
     Duration,
     Ended,
     Endings,
@@ -307,9 +308,7 @@ class Spec(Level, frozen=True):
     target_state: TargetState = TargetState()
     limits: Limits = Limits()
     expect: Expect | None = None
-    deadline: (
-        Annotated[Duration, Meta(description="The time that a run has from its slot, or else its creation.")] | None
-    ) = None
+    deadline: Deadline | None = None
     settle: Settle = "30s"
     reconcile_policy: Literal["eventual", "strict"] = "eventual"
     ordering: Ordering = Ordering()

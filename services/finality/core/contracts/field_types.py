@@ -85,6 +85,17 @@ Pause = Annotated[
     str,
     Meta(pattern=DURATION, min_length=2, max_length=64, description="A duration, or 0s.", extra={"is": "pause"}),
 ]
+Deadline = Annotated[
+    str,
+    Meta(
+        pattern=f"^none$|{DURATION}",
+        max_length=64,
+        description=(
+            "The time that a run has from its slot, or else its creation. With none, a scheduled run is never overdue."
+        ),
+        extra={"is": "deadline"},
+    ),
+]
 Settle = Annotated[
     str,
     Meta(

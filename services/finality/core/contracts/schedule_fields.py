@@ -12,6 +12,8 @@ from msgspec import Meta
 
 # The validator reports in this metric when a run must be finished, in seconds since 1970. 0 means that no time applies.
 FINISH_METRIC = "finality.finish_by"
+TIME_LIMIT_METRIC = "finality.time_limit"  # the seconds after its creation at which the validator finds a run overdue
+NO_ACTION_METRIC = "finality.no_action"  # The validator marks with it a missed slot that must start no action.
 FILLS_SLOT = "finality.fills_slot"  # The validator sets this condition to false to take a slot back.
 
 Lines = Annotated[
@@ -52,7 +54,7 @@ Per = Annotated[
 ]
 Reports = Annotated[
     Literal["start", "end"],
-    Meta(description="Use end if the runs report only their endings."),
+    Meta(description="With end, an ending fills the slot that it follows. By default, the runs decide."),
 ]
 _Holiday = Annotated[
     str,

@@ -63,7 +63,10 @@ def beside_limit(contract: Contract, limit: Limit, actual: Items, delta: Items) 
     took = format_duration(limit.until - limit.since)
     if limit.item == "deadline":
         return Missed(f"<= {format_duration(contract.deadline or 0)}", took).beside(contract.expected, actual, delta)
-    return contract.expected, {**actual, limit.item: took}, dict(sorted({**delta, limit.item: "UNMET"}.items()))
+    expected = contract.expected
+    if limit.item == "latency" and not contract.latency:  # The validator has set this limit.
+        expected = dict(sorted({**expected, "latency": f"<= {format_duration(limit.due - 1 - limit.since)}"}.items()))
+    return expected, {**actual, limit.item: took}, dict(sorted({**delta, limit.item: "UNMET"}.items()))
 
 
 def _stays_overdue(job: Job) -> bool:

@@ -57,7 +57,8 @@ class Backtest:
         """
         before = self._draft.document()
         self._limit(self._spec.get("limits", {}), "runTime", may_widen)
-        self._limit(self._spec, "deadline", may_widen)
+        if self._spec.get("deadline") != "none":
+            self._limit(self._spec, "deadline", may_widen)
         self._metrics()
         self._schedule(may_widen)
         self._upstream(by_series)
@@ -133,7 +134,7 @@ class Backtest:
             empty = [slot for slot in empty if due[bisect_left(due, slot - gap / 4)] > slot + gap / 2]
         if "grace" in self._draft.given:
             delays = {}
-        elif "deadline" in self._draft.given and "deadline" in self._spec:
+        elif "deadline" in self._draft.given and self._spec.get("deadline", "none") != "none":
             room = _seconds(self._spec["deadline"])
             delays = {slot: delay for slot, delay in delays.items() if round_up(_MARGIN * delay) < room}
         if "expect" in self._draft.given:

@@ -16,6 +16,7 @@ from finality.features.contracts.schedule_terms import (
     fit_grace,
     grace_of,
     interval_expect,
+    leave_out_deadline,
     scheduled_expect,
 )
 from finality.features.contracts.series_draft import reports_starts
@@ -37,7 +38,7 @@ def edited(contract: Contract, given: Given, runs: Sequence[StoredRun]) -> Contr
         _set_interval(spec, given.every, bool(runs) and reports_starts(runs))
     _set_schedule(spec, given, reports_starts(runs))
     if given.deadline == NONE:
-        spec.pop("deadline", None)
+        leave_out_deadline(spec)
     elif given.deadline:
         spec["deadline"] = given.deadline
     if "expect" in spec and not given.grace and grace_of(spec["expect"]) <= USUAL_GRACE:

@@ -109,8 +109,9 @@ def _add_failed(found: Sentences, spec: Spec, hidden_failure: str) -> None:
 def _add_unfinished(found: Sentences, spec: Spec, has_starts: bool) -> None:
     expect = spec.expect
     is_slotted = expect is not None and (expect.cron or expect.on_calendar or (expect.every and expect.start_at))
+    deadline = None if spec.deadline == "none" else spec.deadline
     limits = [
-        spec.deadline and f"{spec.deadline} after {'it was due' if is_slotted else 'it began'}",
+        deadline and f"{deadline} after {'it was due' if is_slotted else 'it began'}",
         expect and expect.finish_by and f"at the first {expect.finish_by} after it was due",
     ]
     limit = next(filter(None, limits), "")
@@ -123,6 +124,8 @@ def _add_unfinished(found: Sentences, spec: Spec, has_starts: bool) -> None:
         found.notices.append(f"It notices a run that hangs or is killed, {limit}.")
     elif spec.limits.run_time or spec.limits.latency:
         found.notices.append("It notices a run that hangs or is killed, once that exceeds a time limit.")
+    elif expect is not None and not expect.success_every and not spec.deadline:
+        found.notices.append("It notices a run that hangs or is killed, after a day at the earliest.")
     else:
         found.blind_spots.append(f"{lacking}. Add a deadline that is longer than any healthy run, such as 6h.")
     if limit and not has_starts:
@@ -141,7 +144,8 @@ def _add_missing(found: Sentences, spec: Spec) -> None:
         verb = "ended" if expect.reports == "end" else "come"
         found.notices.append(f"It notices when no run has {verb} for {expect.every}, plus a grace of {expect.grace}.")
     elif expect.reports == "end":
-        when = f"by {expect.finish_by}" if expect.finish_by else f"{spec.deadline or expect.grace} after it was due"
+        wait = expect.grace if spec.deadline in (None, "none") else spec.deadline
+        when = f"by {expect.finish_by}" if expect.finish_by else f"{wait} after it was due"
         found.notices.append(f"It notices a missing run, if none has ended {when}.")
         found.notices.append(f"A run that does report its start may start {expect.grace} late.")
     elif (gap := shortest_gap(expect)) and parse_duration(expect.grace) / 1e9 >= gap:

@@ -22,6 +22,7 @@ from finality.features.contracts.schedule_terms import (
     expect_of,
     fit_grace,
     interval_expect,
+    leave_out_deadline,
     scheduled_expect,
 )
 from finality.features.contracts.spark_warning import reports_only_complete
@@ -134,7 +135,7 @@ def _add_times(
     if given.grace and given.cron != NONE:
         require_schedule(spec, "grace")["grace"] = given.grace
     if given.deadline == NONE:
-        spec.pop("deadline", None)
+        leave_out_deadline(spec)
     elif given.deadline:
         spec["deadline"] = given.deadline
     elif not follows_endings:

@@ -15,6 +15,7 @@ from collections import deque
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import contextmanager
 from heapq import heappop, heappush
+from typing import Any
 
 from finality.calendar.days_off import NEVER
 from finality.clock import NS_PER_HOUR, NS_PER_MINUTE, NS_PER_MS
@@ -169,6 +170,10 @@ class ScheduleChecker:
         found += self._decide(runs)
         self._send(runs)
         return found
+
+    def send(self, event: dict[str, Any]) -> None:
+        """Queue an event, which the next step sends."""
+        self._shared.unsent.append(event)
 
     def close(self) -> None:
         """Close the connections. The next validator detects again whatever was not sent."""

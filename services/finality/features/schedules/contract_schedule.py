@@ -17,12 +17,14 @@ from finality.core.interfaces import Clock
 from finality.core.log.ticks import Completeness, Gap
 from finality.core.notes import Followed
 from finality.core.series_aliases import NO_ALIASES, Aliases
+from finality.features.schedules.companions import Companions
 from finality.features.schedules.contract_versions import ContractVersions, Place
 from finality.features.schedules.expected_runs import Decided, GapSlot, timetable_id
 from finality.features.schedules.known_runs import (
     ObservedStarts,
     has_scheduled_run,
     known_runs,
+    latest_runs,
     runs_between,
     with_stored_start,
 )
@@ -34,7 +36,8 @@ from finality.features.schedules.outage_slots import (
     gap_over,
     interval_filled_late,
 )
-from finality.features.schedules.per_series import MAX_OWNERS, PerSeries, owners_of
+from finality.features.schedules.per_series import PerSeries, owners_of
+from finality.features.schedules.run_facts import MAX_OWNERS
 from finality.features.schedules.schedule_version_periods import Period, Periods
 from finality.features.schedules.slot_assignment import SKEW
 from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
@@ -113,9 +116,16 @@ class ContractSchedule:
         self._scheduled = ScheduledSeries(self._has_scheduled_run)
 
     def update_owners(self, is_new_version: bool) -> None:
-        """Under `per: series`, add the series that have run before, and drop those that another contract selects."""
+        """Learn from the stored runs whether they report starts.
+
+        Under `per: series`, also add the series that have run before, and drop those that another contract selects.
+        """
         period = self.periods.all[-1]
         timetable = period.timetable
+        if is_new_version and timetable.starts.state == "unknown" and self._shared.jobs is not None:
+            with suppress(Retry):
+                for run in latest_runs(self._shared.jobs, timetable.contract):
+                    timetable.starts.learn(run)
         if not isinstance(timetable, PerSeries) or period.until != NEVER:
             return
         aliases = self._follow_renames()
@@ -239,6 +249,7 @@ class ContractSchedule:
             since=last.timetable.since // NS_PER_MS,
             owners=owners_of(last.timetable),
             lacks_starts=last.timetable.lacks_starts,
+            reporting=last.timetable.starts.state,
             gap_slots=self._record.gap_slots,
             gap=(gap[0] // NS_PER_MS, gap[1] // NS_PER_MS) if gap else None,
             earlier=(closing.upto // NS_PER_MS, closing.since // NS_PER_MS) if closing else None,
@@ -385,6 +396,10 @@ class ContractSchedule:
                 self._shared.unsent.append(event)
                 self._record.add_missed(slot, event["job"])
                 SERVICE_LOG.event("run_missed", f"{event['job']}: {event['word']}", "warning")
+        if isinstance(timetable, Companions):
+            for name in timetable.take_aged():
+                if series is not None:
+                    series.retire_if_silent(self.place[0], name, complete_until)
         if unread := [slot for slot in timetable.unjudged if slot <= period.until]:
             self._shared.unjudged += self._record.add_unjudged(unread, blind_until)
             self._count_unjudged({slot // NS_PER_MS: 1 for slot in unread})

@@ -19,8 +19,10 @@ from finality.core.event import TRIGGER, Event, is_time
 from finality.core.plurals import counted
 from finality.features.schedules.example_job import example_job
 from finality.features.schedules.expected_runs import moment
+from finality.features.schedules.hung_runs import time_limit_event
 from finality.features.schedules.missed_run_events import NO_START_ADVICE, missed_run, needs_start
-from finality.features.schedules.per_series import MAX_OWNERS, PerSeries, timetable_for
+from finality.features.schedules.per_series import PerSeries, timetable_for
+from finality.features.schedules.run_facts import MAX_OWNERS
 from finality.features.schedules.started_runs import BegunRuns, selectors_of
 from finality.features.schedules.timetable import Owner, Placed, StartedRun, Timetable, evidence_for
 from finality.features.schedules.unscheduled_triggers import ScheduledSeries
@@ -84,6 +86,7 @@ class RecordedSchedules:
         for place, timetable in self._timetables.items():
             placed = _placed(timetable, list(self._started[place].values()))
             yield from filter(None, (evidence_for(timetable, one, timetable.contract) for one in placed))
+            yield from _time_limits(timetable.contract, [one.run for one in placed])
             counted_runs = [one for one in placed if timetable.expect.success_every or not one.run.is_unscheduled]
             if not counted_runs:
                 self.notes.append(
@@ -135,8 +138,22 @@ def _placed(timetable: Timetable, runs: list[StartedRun]) -> list[Placed]:
         scheduled.classify(run)
     runs = sorted(map(scheduled.classify, runs), key=lambda run: (run.at, run.job))
     for run in runs:
+        if not run.is_unscheduled:
+            timetable.starts.learn(run)
+    for run in runs:
         timetable.began(run)
     return [timetable.of(run).placed(run) for run in runs]
+
+
+def _time_limits(contract: Contract, runs: Sequence[StartedRun]) -> Iterator[dict[str, Any]]:
+    """Yield the limits of the runs that have not ended, if the contract has none."""
+    longest: Counter[str] = Counter()
+    for run in runs:
+        longest[run.series] = max(longest[run.series], (run.end - run.at) * run.has_succeeded)
+    for run in runs if contract.implies_time_limit else ():
+        if not run.end and not run.is_unscheduled:
+            found = time_limit_event(contract, run.job, run.created, run.at, run.slot, longest[run.series])
+            yield from found[1:] if found else ()
 
 
 def _zone_hint(missed: Sequence[int], starts: Sequence[int], zone: str) -> str:

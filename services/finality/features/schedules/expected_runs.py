@@ -20,7 +20,8 @@ from finality.core.contracts.document import Expect
 from finality.core.names import Names
 from finality.core.note_collections import Collection, Expiry
 from finality.core.notes import Notes
-from finality.features.schedules.per_series import OwnerNote
+from finality.features.schedules.reported_starts import Reporting
+from finality.features.schedules.run_facts import OwnerNote
 from finality.features.schedules.validation_and_slots import fault_of, next_slots, slots_outside
 from finality.features.series.overview import named_series
 from finality.features.series.settings_lookup import Registry
@@ -65,8 +66,9 @@ class Decided(msgspec.Struct, frozen=True):
     - `missed`: the latest slots that no run has filled, newest first, each with the key of its placeholder.
     - `unjudged`: the latest periods that could not be judged, newest first.
     - `since`: when the current silence began, if the schedule counts from the previous run.
-    - `owners`: the series that must each run under `per: series`.
+    - `owners`: the series that must each run.
     - `lacks_starts`: the last run reported no start.
+    - `reporting`: see `ReportedStarts`.
     - `gap_slots`: the unjudged slots that a late report can fill.
     - `gap`: the last gap in the reports.
     - `earlier`: `upto` and `since` of a schedule that was replaced while it had open slots.
@@ -87,6 +89,7 @@ class Decided(msgspec.Struct, frozen=True):
     earlier: tuple[int, int] | None = None
     observed_starts: dict[str, tuple[int, int]] = {}
     reopens_from: int = 0
+    reporting: Reporting = "unknown"
 
 
 # A forced failover removes all contracts for a moment, which must not lose their progress.

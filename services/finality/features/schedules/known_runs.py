@@ -10,7 +10,7 @@ from finality.core.contracts.contract import Contract
 from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.event import ENDED, TRIGGER, UNSCHEDULED
 from finality.core.job_key import parse_job_key
-from finality.features.schedules.per_series import MAX_OWNERS
+from finality.features.schedules.run_facts import MAX_OWNERS
 from finality.features.schedules.started_runs import is_rerun
 from finality.features.schedules.timetable import StartedRun
 from finality.index.find_runs import RunQuery
@@ -21,6 +21,7 @@ from finality.index.search_text import searchable
 from finality.index.series_members import DAY, is_placeholder_key, member_of
 
 _MAX_RUNS = 20_000
+_MAX_LATEST = 50
 _MAX_MATCHES = 200
 _MAX_OBSERVED = 1_000
 _MAX_AGE_MS = 30 * 86_400_000  # By default, the state machine closes a silent run after this time.
@@ -40,6 +41,18 @@ def series_of_earlier_run(jobs: IndexReader, contract: Contract) -> str:
     rows, _ = jobs.page(JobQuery(tenant=contract.tenant, text=text, phrase=searchable(text)), _MAX_MATCHES)
     alone = SelectorIndex([contract])
     return next((row.run.series for row in rows if _is_run_of(contract, alone, row.run)), "")
+
+
+def latest_runs(jobs: IndexReader, contract: Contract) -> Iterator[StartedRun]:
+    """Yield the latest runs of a contract's only series, or else of the contract, if `reports` is not stated."""
+    if contract.expect is None or contract.expect.reports is not None:
+        return
+    series = contract.series.pattern if contract.series is not None and contract.series.exact else ""
+    for row in jobs.runs(RunQuery(contract.tenant, _MAX_LATEST, series, contract.name, newest_first=True)):
+        run = row.run
+        if run.outcome and not is_placeholder_key(run.job):
+            has_succeeded = run.phase == contract.target_phase
+            yield StartedRun(run.job, run.began, is_ending=not (run.start or run.created), has_succeeded=has_succeeded)
 
 
 def with_stored_start(jobs: IndexReader, run: StartedRun) -> StartedRun:

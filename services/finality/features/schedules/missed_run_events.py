@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from finality.core.contracts.contract import Contract
-from finality.core.contracts.schedule_fields import FINISH_METRIC
+from finality.core.contracts.schedule_fields import FINISH_METRIC, NO_ACTION_METRIC
 from finality.core.contracts.selector_index import SelectorIndex
 from finality.features.schedules.example_job import example_job, example_series
 from finality.features.schedules.expected_runs import moment
@@ -71,7 +71,7 @@ def missed_run(timetable: Timetable, slot: int, others: SelectorIndex, owner: Ow
         interval = timetable.expect.success_every or timetable.expect.every
         message = f"No run had {verb} by {limit}, although one is expected at least every {interval}."
         event["word"] = f"no run {verb} by {moment(over)}"
-    elif timetable.expect.reports == "end":
+    elif timetable.follows_endings:
         facts = MissedSlot("ended", over)
         message = f"The run scheduled for {scheduled} had not reported its end by {limit}."
         event["word"] = f"no run ended by {moment(over)}"
@@ -83,6 +83,8 @@ def missed_run(timetable: Timetable, slot: int, others: SelectorIndex, owner: Ow
         starts = first_choice_of(timetable.schedule, slot)
         if starts != (slot - timetable.grace, over):
             event["metrics"] |= {name: str(time // 10**9) for name, time in zip(OWN_STARTS, starts, strict=True)}
+    if owner is not None and timetable.expect.per is None:  # Only its companions' runs say that it was due.
+        event["metrics"][NO_ACTION_METRIC] = "1"
     if contract.finish_by:  # A make-up run is an attempt of this job, and has the same finish time.
         event["metrics"][FINISH_METRIC] = str(timetable.schedule.finish_time(slot, slot) // 10**9)
     return event | ({"series": series} if series else {}) | {"message": message}
@@ -125,7 +127,7 @@ def under_version(event: dict[str, Any], contract: Contract, others: SelectorInd
 
 def needs_start(timetable: Timetable) -> bool:
     """Whether the schedule checks start times that its runs do not report."""
-    return timetable.lacks_starts and not timetable.schedule.is_rolling and timetable.expect.reports != "end"
+    return timetable.lacks_starts and not timetable.schedule.is_rolling and not timetable.follows_endings
 
 
 def is_selected(contract: Contract, owner: Owner, others: SelectorIndex) -> bool:

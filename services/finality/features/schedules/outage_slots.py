@@ -59,7 +59,7 @@ def ends_earlier_slot(timetable: Timetable, waiting: Iterable[int], run: Started
 
     Such a run proves no punctual start for the first slot, and must not count as an early run for the second.
     """
-    if not run.is_ending or run.slot or timetable.expect.reports == "end" or timetable.schedule.is_rolling:
+    if not run.is_ending or run.slot or timetable.follows_endings or timetable.schedule.is_rolling:
         return False
     earlier = [slot for slot in waiting if slot <= run.at]
     return bool(earlier) and run.at + SKEW < next(timetable.schedule.slots(max(earlier)), 0)

@@ -12,30 +12,19 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from itertools import islice
-from typing import NamedTuple
 
 from finality.calendar.days_off import NEVER
 from finality.core.contracts.contract import Contract
 from finality.core.series_aliases import Aliases
+from finality.features.schedules.companions import Companions, expects_companions
 from finality.features.schedules.intervals import timetable_of
+from finality.features.schedules.run_facts import MAX_OWNERS, OwnerNote
 from finality.features.schedules.slot_assignment import Rank, claim_of
 from finality.features.schedules.timetable import AT_ONCE, Owner, Silence, StartedRun, Timetable
 from finality.index.series_members import SILENCE, SILENT_SLOTS
 
-MAX_OWNERS = 1_000
 _LATEST_REPORT = 3_600 * 10**9  # An older first run is an import, and makes no decided slot a miss.
 _MAX_BYTES = 400_000  # The size limit for the names of a contract's series, which are stored in one record.
-
-
-class OwnerNote(NamedTuple):
-    """The stored state of one series, with its `splitBy` values, under `per: series`.
-
-    `last` is the start of its last run, and `since` the time from which its rolling intervals count, in ms UTC.
-    """
-
-    owner: Owner
-    last: int
-    since: int = 0
 
 
 @dataclass
@@ -69,6 +58,7 @@ class PerSeries(Timetable):
         super().__init__(contract, upto)
         self._keeps_phase = keeps_phase
         self._whole = timetable_of(contract, upto, since, keeps_phase)
+        self._whole.starts = self.starts
         self._owed: dict[object, _Owed] = {}
         self._first_runs: dict[object, StartedRun] = {}  # of each `splitBy` value under an interval
         self.reopens_from = upto  # A late first run must not decide the slots up to this time again.
@@ -146,6 +136,9 @@ class PerSeries(Timetable):
 
     def began(self, run: StartedRun) -> int | None:
         """Record a run's start in its series' timetable, and return the slot that it fills, or None."""
+        if not run.is_unscheduled and self.starts.learn(run):
+            self.is_changed = True
+            self._wake_at = self._whole.wake_time()
         self.enrol(run)
         timetable = self.of(run)
         if timetable is not self._whole:
@@ -221,7 +214,7 @@ class PerSeries(Timetable):
         That is its first run that is on time for a slot. Under an interval, it is a further value's second run.
         """
         if not self.schedule.is_rolling:
-            claim = claim_of(self.contract, self.schedule, run)
+            claim = claim_of(self.contract, self.schedule, run, self.implies_end)
             return run if claim.slots and claim.rank != Rank.ENDED_LATE else None
         other = self._first_runs.setdefault(run.owner.key, run)
         if len(self._first_runs) > 2 * MAX_OWNERS:
@@ -235,6 +228,7 @@ class PerSeries(Timetable):
             self.is_full = True
             return
         timetable = timetable_of(self.contract, upto, since if upto else 0, self._keeps_phase)
+        timetable.starts = self.starts
         self._owed[owner.key] = _Owed(owner, timetable, [last], last)
         self._bytes += len(ascii(owner))
         self._wake_at = min(self._wake_at, timetable.wake_time())
@@ -279,6 +273,8 @@ def timetable_for(
     contract: Contract, upto: int, since: int = 0, owners: Iterable[OwnerNote] = (), keeps_phase: bool = False
 ) -> Timetable:
     """Create a contract's timetable. Stored `owners` from a version with other `splitBy` labels are left out."""
+    if expects_companions(contract):
+        return Companions(contract, upto, owners)
     if contract.expect is None or contract.expect.per != "series":
         return timetable_of(contract, upto, since, keeps_phase)
     kept = [note for note in owners if dict(note.owner.labels).keys() == set(contract.split_by)]
@@ -286,5 +282,5 @@ def timetable_for(
 
 
 def owners_of(timetable: Timetable) -> tuple[OwnerNote, ...]:
-    """Return the state of each series that a `per: series` timetable expects, or () for any other timetable."""
-    return timetable.notes() if isinstance(timetable, PerSeries) else ()
+    """Return the state of each series that a timetable follows separately."""
+    return timetable.notes() if isinstance(timetable, PerSeries | Companions) else ()

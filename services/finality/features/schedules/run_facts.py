@@ -7,6 +7,8 @@ from typing import NamedTuple
 from finality.core.series_aliases import Aliases
 from finality.index.slot_keys import owner_suffix
 
+MAX_OWNERS = 1_000
+
 
 class Owner(NamedTuple):
     """What must run in each slot under `per: series`: a series with its values of the `splitBy` labels.
@@ -33,6 +35,18 @@ class Owner(NamedTuple):
         return Owner(self.series and name, self.labels, name if self.name == self.key[0] else self.name)
 
 
+class OwnerNote(NamedTuple):
+    """The stored state of one series, with its `splitBy` values, that a timetable follows separately.
+
+    `last` is the start of its last run, and `since` the time from which its rolling intervals count, in ms UTC. For
+    `Companions`, they are its last slot, and the slot from which it is expected or 0.
+    """
+
+    owner: Owner
+    last: int
+    since: int = 0
+
+
 class StartedRun(NamedTuple):
     """A job that has started.
 
@@ -56,6 +70,7 @@ class StartedRun(NamedTuple):
     - `follows_gap`: it reported only its end, and may have started for a slot that was not judged.
     - `certified_start`: a start between `at` and the end of the ending that gave `at`, or 0. The fold shows that one.
     - `is_history`: the sender has marked the event as imported.
+    - `has_succeeded`: it has ended in the contract's target phase.
     - `given_slot`: the slot that the job index has for it, if it names none itself, or 0.
     - `change`: the run before and after a report that corrected its start or trigger, from the input alone.
     """
@@ -84,6 +99,7 @@ class StartedRun(NamedTuple):
     lacks_success: bool = False
     certified_start: int = 0
     is_history: bool = False
+    has_succeeded: bool = False
     given_slot: int = 0
     change: tuple[StartedRun, StartedRun] | None = None
 

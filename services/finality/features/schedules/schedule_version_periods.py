@@ -241,6 +241,7 @@ def _following(contract: Contract, since: int, previous: Period | None) -> Timet
     owners = [note._replace(since=note.since and max(note.since, resumed // NS_PER_MS)) for note in owners_of(before)]
     timetable = timetable_for(contract, upto, start, owners, _has_same_interval(contract, previous))
     timetable.lacks_starts = before.lacks_starts
+    timetable.starts.state = before.starts.state
     return timetable
 
 
@@ -270,6 +271,7 @@ def _resumed(period: Period, previous: Period | None, note: Decided) -> Timetabl
     keeps_phase = upto > period.since or _has_same_interval(contract, previous)
     timetable = timetable_for(contract, upto, start_ms * NS_PER_MS, note.owners, keeps_phase)
     timetable.lacks_starts = note.lacks_starts
+    timetable.starts.state = note.reporting
     if isinstance(timetable, PerSeries) and period.since <= note.reopens_from * NS_PER_MS < upto:
         timetable.reopens_from = note.reopens_from * NS_PER_MS
     return timetable

@@ -63,12 +63,22 @@ def assign(claims: Iterable[Claim], filled: Mapping[int, Claim]) -> dict[int, Cl
     return changes
 
 
-def claim_of(contract: Contract, schedule: Schedule, run: StartedRun) -> Claim:
-    """Return the slots that a run can fill. One without a start tries those at its creation first."""
+def claim_of(contract: Contract, schedule: Schedule, run: StartedRun, implies_end: bool = False) -> Claim:
+    """Return the slots that a run can fill. One without a start tries those at its creation first.
+
+    `implies_end` means that `reports: end` applies although the contract does not state it.
+    """
+    if implies_end and run.is_ending and not run.slot:
+        before, following = _around(schedule, run.at, 366 * NS_PER_DAY, 1)
+        awaiting = tuple(slot for slot in before if run.at <= closing_time(contract, schedule, slot, True))
+        near = slots_for(schedule, run.at)
+        slots = (*near, *awaiting) if following - run.at <= SKEW else (*awaiting, *near)
+        return Claim(Rank.STARTED if slots else Rank.ENDED_LATE, run.at, run.job, tuple(dict.fromkeys(slots)) or before)
     by_ending = _reports_end(contract)
     starts = [run.created, run.at] if run.created and not by_ending else [run.certified_start or run.at, run.at]
     if run.slot:
-        is_on_time = any(run.slot - schedule.grace <= at <= closing_time(contract, schedule, run.slot) for at in starts)
+        closes = closing_time(contract, schedule, run.slot, implies_end)
+        is_on_time = any(run.slot - schedule.grace <= at <= closes for at in starts)
         # A scheduler may report a skip long after the slot. Airflow does so only when the DAG run ends.
         is_on_time |= run.is_skipped and "SKIPPED" in contract.target_phases
         near = slots_for(schedule, run.slot) if is_on_time else ()
@@ -110,12 +120,18 @@ def first_choice_of(schedule: Schedule, slot: int) -> tuple[int, int]:
     return earliest, min(slot + schedule.grace, _around(schedule, slot, 0)[1] - SKEW - 1)
 
 
-def closing_time(contract: Contract, schedule: Schedule, slot: int) -> int:
-    """When an empty slot counts as missed. Under `reports: end`, it waits until its run would have had to end."""
-    if not _reports_end(contract):
+def closing_time(contract: Contract, schedule: Schedule, slot: int, implies_end: bool = False) -> int:
+    """When an empty slot counts as missed. Under `reports: end`, it waits until its run would have had to end.
+
+    If that is only implied, the slot waits at most until the next one.
+    """
+    if not (implies_end or _reports_end(contract)):
         return slot + schedule.grace
-    finish = schedule.finish_time(slot, slot) if contract.finish_by else 0
-    return max(slot + schedule.grace, slot + (contract.deadline or 0), finish)
+    limit = max(slot + (contract.deadline or 0), schedule.finish_time(slot, slot) if contract.finish_by else 0)
+    if implies_end:
+        following = next(schedule.slots(slot), slot + NS_PER_DAY) - SKEW
+        limit = min(limit, following) if limit > slot else following
+    return max(slot + schedule.grace, limit)
 
 
 def _reports_end(contract: Contract) -> bool:

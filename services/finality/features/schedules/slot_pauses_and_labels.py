@@ -19,13 +19,16 @@ from finality.features.schedules.known_runs import series_of_earlier_run
 from finality.features.schedules.missed_run_events import is_selected
 from finality.features.schedules.per_series import PerSeries
 from finality.features.schedules.timetable import Owner, StartedRun, Timetable
+from finality.features.series.editor import Editor
 from finality.features.series.labels import recent_labels
 from finality.features.series.records import BREAKS, Break
 from finality.features.series.repeating_pauses import covers_slot
 from finality.features.series.settings_lookup import Registry
 from finality.index.read_index import IndexReader
 from finality.index.runs import LATEST
+from finality.index.series_members import SILENCE
 from finality.index.series_queries import latest_real_run_of_contract, latest_real_runs
+from finality.site.audit.actor import acting_as
 from finality.sources.renamed_series import selecting_contract
 
 _Empty = list[tuple[int, Owner | None]]
@@ -75,6 +78,16 @@ class SeriesSlots:
             for slot, owner in empty
             if (self._owes(timetable, slot, owner) if owner else self._any_owes(timetable, slot, owners))
         ]
+
+    def retire_if_silent(self, tenant: str, name: str, now_ns: int) -> None:
+        """Retire a series that is no longer expected, unless it still runs at other times. That ends its alert."""
+        name = self.aliases.current(tenant, name)
+        keys = self._jobs.ask(latest_real_runs, tenant, name, LATEST, {}, 1)
+        is_running = any(row.run.began > now_ns - SILENCE for row in map(self._jobs.job, keys) if row)
+        if not is_running and self._registry.current_break(tenant, name, self._jobs) is None:
+            reason = "it has not run for a week, while the other series of its schedule have"
+            with acting_as("finality validator"):
+                Editor(self._registry, self._jobs, reason).retire(tenant, name)
 
     def is_withdrawn_for(self, timetable: Timetable, slot: int, run: StartedRun) -> bool:
         """Whether a pause or a retirement had withdrawn a slot when a run started, so that the run does not fill it.

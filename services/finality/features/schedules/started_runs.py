@@ -34,7 +34,7 @@ from finality.features.schedules.run_facts import StartedRun
 from finality.features.schedules.slot_assignment import SKEW
 from finality.index.series_members import is_placeholder_key, member_of
 
-_WAITING = ("", "PENDING", "PAUSED", "UNKNOWN")
+WAITING = ("", "PENDING", "PAUSED", "UNKNOWN")
 _KEPT = 100_000  # open jobs of contracts with a schedule, and as many that have ended
 _KEPT_OTHERS = 20_000  # jobs that a later name or series may bring under such a contract
 _DROPPED_AT_ONCE = 1_024
@@ -245,6 +245,7 @@ class BegunRuns:
             lacks_success=bool(contract.expect.success_every) and not known.success,
             certified_start=max((start for start, _ in known.starts if at < start <= known.starts[0][1]), default=0),
             is_history=bool(said.history),
+            has_succeeded=bool(known.success),
         )
         is_retry = (
             said.attempt > 1 or int(said.start or 0) > at or 0 < known.end < int(said.start or said.end or said.at or 0)
@@ -313,7 +314,7 @@ def _merge(known: _Known, said: _Said, arrived: int, now_ns: int) -> bool:
         known.end = min(filter(None, (known.end, first(said.end, said.at))), default=0)
     if said.phase == (known.contract.target_phase if known.contract else "SUCCEEDED"):
         known.success = first(said.end, said.at)
-    if said.start or (said.phase not in _WAITING and said.phase not in ENDED):
+    if said.start or (said.phase not in WAITING and said.phase not in ENDED):
         known.lacks_start &= said.snapshot and not said.start
         # The start of a later attempt says nothing about the first one, which followed the job's creation.
         created = said.created if said.attempt > 1 and not known.start and is_time(said.created) else ""
@@ -321,7 +322,7 @@ def _merge(known: _Known, said: _Said, arrived: int, now_ns: int) -> bool:
     if said.start:
         end = first(said.end, said.at) if said.phase in ENDED and not said.attempt else 0
         known.starts = tuple(sorted({*known.starts, (first(said.start), end)})[:_KEPT_STARTS])
-    return bool(said.start) or said.phase not in _WAITING
+    return bool(said.start) or said.phase not in WAITING
 
 
 def _earliest_start(known: _Known, at: int) -> int:

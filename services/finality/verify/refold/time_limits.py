@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 from finality.verify.refold.attempts.run import Limit
@@ -103,6 +104,16 @@ def _restarts(job: Job, event: dict[str, Any], is_open: bool) -> bool:
     return not is_open and start is not None and job.begun is not None and start - job.begun >= (contract.deadline or 0)
 
 
+def _given_limit(job: Job) -> int:
+    """Return the time limit in the job's metric, if its contract has a schedule and says nothing about limits, or 0."""
+    spec = job.contract.spec
+    row = job.evidence.metrics.get("finality.time_limit")
+    if not job.is_v7 or row is None or "expect" not in spec or not re.fullmatch("[0-9]{1,9}", row[1]):
+        return 0
+    stated = spec.keys() | spec["limits"].keys() | spec["expect"].keys()
+    return 0 if stated & {"deadline", "runTime", "latency", "finishBy", "successEvery"} else int(row[1]) * 10**9
+
+
 def limits_of(job: Job) -> list[Limit]:
     """Return the `runTime` and `latency` limits that the job can still exceed and its overrun, the earliest first."""
     if job.is_over:
@@ -110,10 +121,10 @@ def limits_of(job: Job) -> list[Limit]:
     seen = job.evidence
     contract = job.contract
     rows = []
-    if contract.latency:
+    if latency := contract.latency or _given_limit(job):
         since = (job.stored or None) if seen.earliest is None else seen.earliest
         if since is not None:
-            rows.append(Limit(max(1, since + contract.latency + 1), "latency", since))
+            rows.append(Limit(max(1, since + latency + 1), "latency", since))
     if contract.run_time and seen.phase == "RUNNING" and (since := job.running or seen.start) is not None:
         rows.append(Limit(max(1, since + contract.run_time + 1), "runTime", since))
     if job.run is not None and (overrun := job.run.ruling.overrun):

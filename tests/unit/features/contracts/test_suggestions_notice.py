@@ -2,16 +2,14 @@
 
 import pytest
 import yaml
-from typer.testing import CliRunner
 
-from finality.cli.contracts import app
 from finality.core.contracts.read_yaml import load_contract
 from finality.core.errors import UsageError
 from finality.core.event import Event
 from finality.features.contracts.crontabs.suggest import suggest_from_crontab
 from finality.features.contracts.stored_runs import Effort, Period
 from finality.features.contracts.suggest import Given, propose_contract, stored_runs_of, suggest_from_events
-from support.across_runs.dependent_runs import MINUTE, SECOND, document
+from support.across_runs.dependent_runs import MINUTE, SECOND
 from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT, WatchedSite
 
 
@@ -142,21 +140,3 @@ def test_an_array_counts_once(source):
     text = from_events(events)
     assert yaml.safe_load(text)["spec"]["expect"]["cron"] == "0 1 * * *"
     assert "flagged 0 of 72 past runs." in text
-
-
-def test_check_warns_about_each_schedule_without_a_time_limit(tmp_path):
-    daily = {"cron": "0 3 * * *"}
-    specs = {
-        "a": {"expect": daily, "deadline": "1h"},
-        "b": {"expect": daily},
-        "c": {"expect": daily, "limits": {"runTime": "1h"}},
-        "d": {"expect": daily | {"finishBy": "18:00"}},
-        "e": {"expect": {"successEvery": "1d"}},
-    }
-    text = yaml.safe_dump_all(document(name, spec) for name, spec in specs.items())
-    (tmp_path / "c.yaml").write_text(text)
-    answer = CliRunner().invoke(app, ["check", str(tmp_path / "c.yaml")])
-    (warning,) = [line for line in answer.stdout.splitlines() if "warning" in line]
-    line = text.splitlines().index("  name: b") + 3
-    assert f"c.yaml:{line}: spec.expect: warning: has no time limit" in warning
-    assert answer.exit_code == 0, answer.stdout

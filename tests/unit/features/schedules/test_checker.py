@@ -275,7 +275,7 @@ def test_a_slot_waits_only_for_the_sources_that_can_fill_it(site, scope, missed)
 
 @pytest.mark.parametrize("next_runs", [False, True])
 def test_an_ending_gives_the_next_slot_back_when_its_start_arrives(site, next_runs):
-    running = site.validator(expecting())
+    running = site.validator(expecting(expect={"cron": "0 * * * *", "reports": "start"}))
     job = {"job": "default/s/i/run/slow", "name": "hourly"}
     site.pass_time(85)
     site.append(EVENT, job | {"phase": "SUCCEEDED", "end": str(site.now)})

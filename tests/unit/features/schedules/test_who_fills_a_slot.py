@@ -77,10 +77,16 @@ def test_a_more_specific_contract_retires_a_series(watched):
 
 
 @pytest.mark.parametrize(
-    ("series", "per", "count"), [("db.*", {}, 1), ("db.*", {"per": "contract"}, 0), ("d[*]", {}, 0)]
+    ("series", "expect", "count"),
+    [
+        ("db.*", {"every": "1d"}, 1),
+        ("db.*", {"every": "1d", "per": "contract"}, 0),
+        ("d[*]", {"every": "1d"}, 0),
+        ("db.*", NIGHTLY, 0),
+    ],
 )
-def test_a_schedule_on_a_series_pattern_warns_without_expect_per(series, per, count):
-    faults = faults_alone(contract("db", {"selector": {"series": series}, "expect": NIGHTLY | per}))
+def test_only_an_interval_on_a_series_pattern_warns_without_expect_per(series, expect, count):
+    faults = faults_alone(contract("db", {"selector": {"series": series}, "expect": expect}))
     assert [(fault.path, fault.warning) for fault in faults] == [("spec.expect.per", True)] * count
 
 
@@ -139,8 +145,30 @@ def test_a_slot_after_its_end_does_not_excuse_a_long_run(watched):
     assert site.latest_entries[end["job"]]["outcome"] == "EXPIRED"
 
 
-def test_a_miss_recommends_reports_if_runs_have_no_start(watched, tmp_path):
+def test_a_job_that_reports_only_its_end_fills_its_slots_by_default(watched, tmp_path):
     site = watched(glue={"expect": NIGHTLY})
+    site.until(MIDNIGHT + 2 * HOUR + MINUTE)
+    site.event(ending(0, 1) | {"precision": "ns"})
+    site.wait(HOUR)
+    site.restart_schedules(rereads=True)
+    play_endings(site, (1, 2, 4))
+    assert site.missed() == [("glue", 3)]
+    assert [row["outcome"] for job, row in site.latest_entries.items() if "@" not in job] == ["SATISFIED"] * 4
+    rehearsed(site, tmp_path)
+
+
+def test_one_lost_start_does_not_slow_the_detection_of_a_missing_run(watched):
+    site = watched(glue={"expect": NIGHTLY})
+    site.until(MIDNIGHT + 2 * HOUR)
+    site.run("glue")
+    site.until(MIDNIGHT + DAY + 2 * HOUR + MINUTE)
+    site.event(ending(1, 1) | {"precision": "ns"})
+    site.until(MIDNIGHT + 2 * DAY + 2 * HOUR + 16 * MINUTE)
+    assert site.missed() == [("glue", 2)]
+
+
+def test_a_miss_recommends_reports_if_runs_have_no_start(watched, tmp_path):
+    site = watched(glue={"expect": NIGHTLY | {"reports": "start"}})
     play_endings(site, (0,))
     site.restart_schedules()
     site.wait(DAY)

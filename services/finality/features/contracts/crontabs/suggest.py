@@ -42,7 +42,7 @@ _UNITS_S = {"": 1, "s": 1, "m": 60, "h": 3_600}
 def suggest_from_crontab(path: Path, tenant: str, zone: str, has_users: bool = False) -> Suggestions:
     """Suggest contracts for a crontab. Raises `UsageError` for a bad file.
 
-    `zone` is the machine's time zone, or "". `has_users` means that the lines have a user column.
+    `zone` is the machine's time zone. `has_users` means that the lines have a user column.
     """
     found = Suggestions(contracts=[], skipped=[], notes=[])
     taken: set[tuple[str, str]] = set()
@@ -92,7 +92,7 @@ def _draft(entry: Entry, tenant: str, zone: str, taken: set[tuple[str, str]], st
     stem = free_name(tenant, reported[1] if reported else name_of(code), ())
     name = free_name(tenant, stem, taken)
     cron = "" if entry.schedule == "@reboot" else entry.schedule
-    given = Given(cron, entry.zone or zone or "UTC", dialect="vixie", delay_s=entry.delay_s, source="script")
+    given = Given(cron, entry.zone or zone, dialect="vixie", delay_s=entry.delay_s, source="script")
     draft = draft_series(tenant, name, reported[1] if reported else name, [], {}, given)
     later_remarks = draft.remarks
     draft.remarks = []
@@ -118,7 +118,7 @@ def _draft(entry: Entry, tenant: str, zone: str, taken: set[tuple[str, str]], st
             f"{hidden_by if hidden_by.isprintable() else 'unusual syntax'}. Move the commands into a script that exits "
             "with the job's code."
         )
-    _add_timing(draft, entry, zone, code)
+    _add_timing(draft, entry, code)
     draft.remarks += later_remarks
     loaded = draft.load()
     if isinstance(loaded, str):
@@ -177,14 +177,12 @@ def _is_valid(code: str) -> bool:
     return True
 
 
-def _add_timing(draft: Draft, entry: Entry, zone: str, code: str) -> None:
+def _add_timing(draft: Draft, entry: Entry, code: str) -> None:
     if "expect" not in draft.spec:
         draft.remark("The job runs when the machine starts, so it has no schedule.")
         return
     if entry.zone:
         draft.remark("The zone is that of CRON_TZ. If your cron ignores that setting, enter the machine's zone.")
-    elif not zone:
-        draft.remark("Cron uses the machine's time zone. If that is not UTC, pass --zone.")
     # A line may sleep for a fixed or a random time before its job, and that time is part of the run.
     amounts = [_AMOUNT.findall(sleep) for sleep in _SLEEP.findall(code)]
     sleep_s = sum(max((int(number) * _UNITS_S[unit] for number, unit in one), default=0) for one in amounts)

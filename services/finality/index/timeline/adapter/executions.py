@@ -217,6 +217,8 @@ def _empty_slot(first: StoredRun, contract_of: ContractOf) -> EmptySlot:
     grace = parse_duration(expect.grace)
     if not closes and expect.reports == "end":
         closes = max(slot + max(grace, contract.deadline or 0), finish_time(first.metrics.get(FINISH_METRIC)) or 0)
+    elif not closes and facts.awaited == "ended":  # The contract's runs report no start.
+        closes = facts.closed_ns
     return EmptySlot("calendar", slot - grace, closes or slot + grace, is_of_member)
 
 

@@ -254,6 +254,12 @@ _PROFILE = {
     "runbook": _word(r"https?://[\[0-9A-Za-z][-\[\]!#$%&'()*+,./:;=?@_~0-9A-Za-z]*", 500),
     "severity": _one_of("critical", "error", "warning", "info"),
 }
+
+
+def _deadline(value: Any) -> Any:
+    return value if value == "none" else _longer(value)
+
+
 _SPEC = _level(
     {},
     {
@@ -271,7 +277,7 @@ _SPEC = _level(
         "selector": _SELECTOR,
         "targetState": _TARGET,
         "limits": _LIMITS,
-        "deadline": _longer,
+        "deadline": _deadline,
         "settle": _settle,
         "reconcilePolicy": _one_of("eventual", "strict"),
         "ordering": _ORDERING,
@@ -313,7 +319,7 @@ class Contract:
         self.run_time = _ns(limits.get("runTime"))
         self.latency = _ns(limits.get("latency"))
         self.retries: int | None = limits.get("retries")
-        self.deadline = _ns(spec.get("deadline"))
+        self.deadline = None if spec.get("deadline") == "none" else _ns(spec.get("deadline"))
         self.settle = 0 if spec["settle"] == "none" else duration(spec["settle"])
         self.strict: bool = spec["reconcilePolicy"] == "strict"
         self.contiguous: bool = ordering["revisions"] == "contiguous"
@@ -387,6 +393,8 @@ def compiled(tree: Any, version: int = 7) -> Contract:
         raise BadJson("splitBy, a list of phases, selector.instance, per and reports need fold version 4")
     if version < 4 and spec.keys() & _PROFILE.keys():
         raise BadJson("owner, description, runbook and severity need fold version 4")
+    if version < 7 and spec.get("deadline") == "none":
+        raise BadJson("deadline: none needs fold version 7")
     if version < 5 and "pingId" in spec:
         raise BadJson("pingId needs fold version 5")
     if spec.get("splitBy") == []:

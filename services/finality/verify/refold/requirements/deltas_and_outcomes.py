@@ -69,6 +69,8 @@ def _with_limit(job: Job, expected: dict[str, str], found: Judgement, limit: Lim
     found.delta = dict(sorted({**found.delta, limit.name: "UNMET"}.items()))
     if limit.name == "deadline":
         return {**expected, "deadline": "<= " + short_time(job.contract.deadline or 0)}
+    if limit.name == "latency" and job.contract.latency is None:
+        return {**expected, "latency": "<= " + short_time(limit.exceeded_at - 1 - limit.since)}
     return expected
 
 

@@ -1,0 +1,103 @@
+"""The timetable of a schedule on a pattern that does not state `per`.
+
+Any one run fills a slot. But series that have filled two slots in a row together are companions, and each of them is
+then expected in every slot that another series fills. A new series takes the place of the missing one with the most
+similar name, so that a version in a name causes no miss. A series is dropped after 7 days and three slots
+without a run.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Iterable
+from difflib import get_close_matches
+from itertools import islice, takewhile
+
+from finality.calendar.compiled import is_rolling
+from finality.calendar.days_off import NEVER
+from finality.clock import NS_PER_MS
+from finality.core.contracts.contract import Contract
+from finality.core.contracts.glob import Glob
+from finality.features.schedules.run_facts import MAX_OWNERS, Owner, OwnerNote, StartedRun
+from finality.features.schedules.slot_assignment import Rank
+from finality.features.schedules.timetable import Timetable
+from finality.index.series_members import SILENCE, SILENT_SLOTS
+
+_MAX_NAME_BYTES = 400_000  # The names of a contract's series are stored in one record.
+
+
+def expects_companions(contract: Contract) -> bool:
+    """Whether a contract has fixed slots and a pattern with a wildcard, and does not state `per`."""
+    pattern = contract.series or contract.names
+    if contract.expect is None or contract.expect.per is not None or is_rolling(contract.expect) or pattern is None:
+        return False
+    return is_wide(pattern)
+
+
+def is_wide(pattern: Glob) -> bool:
+    """Whether a pattern has a wildcard. A single character in brackets only escapes that character."""
+    return re.search(r"[*?\[]", re.sub(r"\[.]", "", pattern.pattern)) is not None
+
+
+class Companions(Timetable):
+    """Adds the missing companions of a filled slot to the misses. `owners` is what `notes` has returned."""
+
+    def __init__(self, contract: Contract, upto: int, owners: Iterable[OwnerNote] = ()) -> None:
+        super().__init__(contract, upto)
+        self._known = {note.owner.key[0]: note for note in owners if not note.owner.labels}
+        self._present: defaultdict[int, dict[str, Owner]] = defaultdict(dict)  # by undecided slot
+        self._aged: list[str] = []
+
+    def notes(self) -> tuple[OwnerNote, ...]:
+        """Return the expected series, and those of the last filled slot, for the checkpoint."""
+        return tuple(self._known.values())
+
+    def take_aged(self) -> list[str]:
+        """Return and forget the series that were dropped for their silence."""
+        aged = self._aged
+        self._aged = []
+        return aged
+
+    def began(self, run: StartedRun) -> int | None:
+        """See `Timetable`. A series counts as present in each slot that its run could fill."""
+        slot = super().began(run)
+        claim = self._claim(run)
+        if run.owner.key[0] and not run.is_unscheduled and claim.rank != Rank.ENDED_LATE:
+            for one in claim.slots:
+                if one > self.upto and len(self._present[one]) < MAX_OWNERS:
+                    self._present[one][run.owner.key[0]] = run.owner._replace(labels=())
+        return slot
+
+    def misses(self, log_time: int, blind_until: int = 0) -> list[tuple[int, Owner | None]]:
+        """See `Timetable`. A slot without any run is one miss of the whole contract."""
+        found = super().misses(log_time, blind_until)
+        for slot in list(takewhile(lambda slot: slot <= self.upto, sorted(self._present))):
+            missing = self._missing(slot, self._present.pop(slot))
+            found += [(slot, owner) for owner in missing if slot - self.grace > blind_until]
+        return sorted(found, key=lambda miss: miss[0])
+
+    def _missing(self, slot: int, present: dict[str, Owner]) -> list[Owner]:
+        known = self._known
+        absent = {name: note for name, note in known.items() if note.since and name not in present}
+        for name in sorted(present.keys() - known.keys()):
+            for replaced in get_close_matches(name, absent, 1, 0.0):
+                del absent[replaced]
+        aged = [name for name, note in absent.items() if self._has_aged(note, slot)]
+        self._aged += aged
+        absent = {name: note for name, note in absent.items() if name not in aged}
+        together = Counter(known[name].last for name in present if name in known)
+        slot_ms = slot // NS_PER_MS
+        self._known = dict(absent)
+        room = _MAX_NAME_BYTES - sum(len(ascii(note.owner)) for note in absent.values())
+        for name, owner in present.items():
+            before = known.get(name)
+            is_expected = before is not None and (before.since or together[before.last] > 1)
+            if (room := room - len(ascii(owner))) > 0:
+                self._known[name] = OwnerNote(owner, slot_ms, (before and before.since) or slot_ms * bool(is_expected))
+        self.is_changed = True
+        return [note.owner for note in absent.values()]
+
+    def _has_aged(self, note: OwnerNote, slot: int) -> bool:
+        last = note.last * NS_PER_MS
+        return slot > max(last + SILENCE, next(islice(self.schedule.slots(last), SILENT_SLOTS - 1, None), NEVER))
