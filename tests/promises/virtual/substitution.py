@@ -183,6 +183,7 @@ def _threads(installation):
         "features.scripts.start_sender:start_sender": start_sender,
         "runtime.task_thread:repeat": repeat,
         "features.scripts.background:Background": background,
+        "features.actions.targets.program_end:wait_for_program": lambda *_: ("", True),
         "features.alerts.rate_limited_sender:SenderThread": _SynchronousSender,
         "features.topics.registry.schema_checks:SchemaWatch": lambda *_: None,  # It only warns about changed schemas.
     }
@@ -224,7 +225,7 @@ def _open_url(installation, request, timeout):
 def _run_action(installation, words, env, **_):
     """Post an action's variables to the company, as `action_command.py` does."""
     installation.serve(words[-1], {}, json.dumps({name: env[name] for name in env if name.startswith("FINALITY_")}))
-    return SimpleNamespace(returncode=0, communicate=lambda timeout: (b"", None))
+    return SimpleNamespace(returncode=0)
 
 
 async def _call_now(function, *arguments, **options):
