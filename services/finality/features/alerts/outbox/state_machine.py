@@ -69,6 +69,7 @@ class Outbox:
         self._bursts = Bursts()
         self._silences: Mapping[str, Silence] = {}
         self.aliases = NO_ALIASES
+        self.applied_aliases = NO_ALIASES  # The misses have their names from these, which follow `aliases` later.
         self._closings: Mapping[str, Closing] = {}
         self._due = dict.fromkeys(alerts, 0)
         self._not_before: dict[str, int] = {}
@@ -114,7 +115,7 @@ class Outbox:
         miss.unmatched = "" if miss.receipts else why_unmatched(miss, self._receivers)
         miss.end_reason = "aged" if miss.unreached_threshold else miss.end_reason
         miss.ended = now_ms if miss.end_reason else 0
-        if not silence_over(self._silences, miss.tenant, miss.contract, now_ms, miss.series, (), miss.profile):
+        if not self._silence_of(miss, now_ms):
             limit_series(miss, self.misses)
         if (replaced := known or redundant_record(miss, self.misses, self.alerts, MAX_MISSES)) is not None:
             miss.key, miss.replaced = replaced.key, 0 if replaced.end_reason else replaced.replaced + 1
@@ -527,9 +528,7 @@ class Outbox:
         silenced = {}
         for miss in misses if self._silences else ():
             ids = alert.id, self.alerts.get(miss.alert, alert).id
-            if silence := silence_over(
-                self._silences, miss.tenant, miss.contract, now_ms, miss.series, ids, miss.profile
-            ):
+            if silence := self._silence_of(miss, now_ms, ids):
                 silenced[miss.key] = silence
         audience = self._audience_of_misses(alert.tenant, misses)
         changes = {one.name: receipts_of(alert, own, one, silenced, now_ms, self._quiet) for one, own in audience}
@@ -545,6 +544,15 @@ class Outbox:
         if alert.cause != "NOT_JUDGED":
             return False
         return self.notices.merge(ident, self.backlogs[ident], now_ms)
+
+    def _silence_of(self, miss: Miss, now_ms: int, alert_ids: tuple[str, ...] = ()) -> str:
+        """Return the ID of a silence on a miss, or "". A rename or its undoing moves the silences first."""
+        names = (self.aliases.current(miss.tenant, miss.series), *self.applied_aliases.names(miss.tenant, miss.series))
+        found = (
+            silence_over(self._silences, miss.tenant, miss.contract, now_ms, name, alert_ids, miss.profile)
+            for name in dict.fromkeys(names)
+        )
+        return next(filter(None, found), "")
 
     def _audience_of_misses(self, tenant: str, misses: list[Miss]) -> list[tuple[Receiver, list[Miss]]]:
         """Return each receiver with the misses that may concern it. A destination has only a few of a large alert."""

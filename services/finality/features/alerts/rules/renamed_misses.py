@@ -38,6 +38,7 @@ class RenamedMisses:
             if miss.series and (not miss.end_reason or has_open_alert(outbox.alerts, miss)):
                 self._rename(outbox, miss, aliases)
         self._applied = (outbox, aliases)
+        outbox.applied_aliases = aliases
         self._reconciler.sweep_soon()
         return True
 
