@@ -60,7 +60,8 @@ def read_reports(day):
         now = day.finality.now()
         periods = [summary.period for summary in seen.summaries[compared_count:]]
         last = max((summary.period[1] for summary in seen.summaries), default=day.company.begin)
-        is_down = any(fault.stops_site and fault.begin <= now < fault.end for fault in day.company.faults)
+        faults = (fault for fault in day.company.faults if fault.kind != "jump")  # After a jump, the site is running.
+        is_down = any(fault.stops_site and fault.begin <= now < fault.end for fault in faults)
         awaited = [] if is_down else plan.periods(last, now)
         if all(_read(day, period) for period in {*periods, *awaited[:1]}):
             compared_count = len(seen.summaries)

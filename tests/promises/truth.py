@@ -86,6 +86,20 @@ def exempt_undated_upstream_failures(runs):
                 run.exemption = "undated-upstream-failure"
 
 
+def exempt_slots_with_lone_endings(runs):
+    """Exempt an empty slot if an earlier run, whose start was lost, ends within its grace period."""
+    endings = [
+        (run, attempt.end)
+        for run in runs
+        for attempt in run.started_by("scheduler")
+        if attempt.arrival("end") < inf and all(report.is_lost for report in attempt.reports if report.kind != "end")
+        if any(report.is_lost for report in attempt.reports)
+    ]
+    for slot in (run for run in runs if run.has_slot and not run.started_by("scheduler")):
+        if any(run.shares_member(slot) and slot.due <= end <= slot.due + slot.terms.grace for run, end in endings):
+            slot.exemption = "lone-ending-in-grace"
+
+
 def truth_of(run):
     """Return the result of a run after all of its attempts. Only a success repairs a failure."""
     own = _own_result(run)

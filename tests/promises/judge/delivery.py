@@ -149,6 +149,7 @@ def alerts_do_not_end_early(judge):
             ]
         elif alert.why == "closed":
             failing = [miss for miss in failing if not judge.is_dismissed(miss, alert.ended)]
+            failing = [miss for miss in failing if not _has_left_as_one_off(judge, miss, alert)]
             failing = [miss for miss in failing if not _has_own_alert(judge, miss, alert)]
             failing = [miss for miss in failing if not _is_still_unannounced(judge, miss, alert)]
         if failing:
@@ -175,6 +176,12 @@ def _has_recovered_from_first_deadline(judge, miss, alert):
     if miss.run.terms.deadline == inf or first.arrival("end") <= alert.ended:
         return False
     return exempt("late-ending-before-retry", not judge.is_failing(replace(miss, at=first.intent.limit), alert.ended))
+
+
+def _has_left_as_one_off(judge, miss, alert):
+    """Whether the miss has left the alert after the quiet period, because the index has forgotten its earlier runs."""
+    is_over = miss.known + seconds(judge.company.quiet or "1h") <= alert.ended
+    return exempt("one-off-series", is_over and not is_known_to_recur(judge, miss.run, miss.at))
 
 
 def _has_own_alert(judge, miss, closed):

@@ -11,7 +11,7 @@ from promises.exemptions import exempt
 from promises.judge.hosts import are_separate
 from promises.model import SimulatedRun
 from promises.receivers import MISS_OUTCOMES
-from promises.truth import Miss, exempt_undated_upstream_failures, truth_of, undecided
+from promises.truth import Miss, exempt_slots_with_lone_endings, exempt_undated_upstream_failures, truth_of, undecided
 
 MINUTE = 60
 SKEW_S = 5  # The times of the company and of Finality may differ by this much for one event.
@@ -40,6 +40,7 @@ class Evidence:
         self.company = company
         self.seen = seen
         exempt_undated_upstream_failures(company.runs)
+        exempt_slots_with_lone_endings(company.runs)
         self.truth = {
             run: self._adjust_for_executor_outage(self._adjust_for_fold_version(run, truth_of(run)))
             for run in company.runs

@@ -6,6 +6,7 @@ from math import inf
 
 from promises.exemptions import exempt
 from promises.judge.evidence import SKEW_S, Violation
+from promises.observer import POLL_S
 from promises.receivers import MISS_OUTCOMES
 from promises.terms import seconds
 from promises.truth import is_delivered, is_punctual
@@ -32,7 +33,7 @@ def healthy_runs_are_not_reported(judge):
         is_clear = not (truth.misses and is_unclear) and not _is_unproven_until_its_start(judge, run)
         if run.trigger == "import" and run in alerted:
             yield Violation(5, "alert for history", run, at)
-        elif is_early and is_clear and not _is_marked_after_gap(judge, run):
+        elif is_early and is_clear and not _is_marked_after_gap(judge, run) and not _stood_in(judge, run, at):
             yield Violation(5, "healthy run reported", run, at)
     first_seen = {key: history[0].at for key, history in judge.seen.jobs.items()}
     about_jobs = [one for one in judge.seen.notifications if one.data["cause"] != "SYSTEM"]
@@ -183,6 +184,16 @@ def _may_be_late(judge, run, at):
     ]
     is_limit_tighter = any(one.end - one.start > limit - start for one in earlier for start, limit in limits)
     return is_slow or is_limit_tighter or any(judge.misses_of[other] for other in others if other is not run)
+
+
+def _stood_in(judge, run, at):
+    """Whether a cancelled run seemed to fill a slot at this time, because the slot's own run had not reported yet."""
+    if run.trigger != "unscheduled" or run.attempts[0].ending != "killed":
+        return False
+    start = run.attempts[0].start
+    slotted = [one for one in judge.runs_by_series[run.series_key] if one.has_slot and one.started_by("scheduler")]
+    arrivals = [one.attempts[0].arrival("start") for one in slotted if abs(start - one.due) <= one.terms.grace]
+    return exempt("cancelled-stand-in", any(start < one and at < judge.deadline_after(one, POLL_S) for one in arrivals))
 
 
 def _is_marked_after_gap(judge, run):

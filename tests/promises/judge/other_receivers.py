@@ -9,6 +9,7 @@ from promises.judge.evidence import MINUTE, SKEW_S, Violation
 from promises.judge.messages import ERROR_ID, ROOT_IS_OK, subject_of
 
 _MACHINE_RECEIVERS = ("pagerduty", "alertmanager")
+_OUTCOME_S = 10  # A success has its outcome this long after it has settled.
 
 
 def openings_are_mirrored(judge):
@@ -18,6 +19,8 @@ def openings_are_mirrored(judge):
             opening = alert.opening
             run = subject_of(judge, opening)
             since, until = _window_around(judge, opening.at, receiver)
+            if (held_until := _held_until(judge, receiver, alert)) > -inf:
+                until = inf if alert.ended <= held_until else judge.deadline_after(held_until, MINUTE)
             is_webhook_down = _is_webhook_down(judge, receiver, since, until)
             if run is None or alert.is_burst_summary or until > judge.seen.until or is_webhook_down:
                 continue
@@ -36,6 +39,21 @@ def openings_are_mirrored(judge):
                 yield Violation(3, f"opening not sent to {receiver.kind}", run, opening.at, " ".join(words))
 
 
+def _held_until(judge, receiver, alert):
+    """Return the end of a silence that began while people's opening waited for the outcome of a reported success."""
+    opened = alert.opening.at
+    run = subject_of(judge, alert.opening)
+    if run is None or receiver.kind in _MACHINE_RECEIVERS:
+        return -inf
+    own = [other for other in judge.runs_by_series[run.series_key] if other.shares_member(run)]
+    successes = [(one, other) for other in own for one in other.attempts if one.ending == "succeeded"]
+    reported = [(one.arrival("end"), other) for one, other in successes if one.start > run.due]
+    waits_until = max((at + other.terms.settle + _OUTCOME_S for at, other in reported if at <= opened), default=-inf)
+    silences = [one for one in judge.company.silences if one.alert == alert.id or one.covers(run)]
+    ends = [one.end for one in silences if opened - SKEW_S <= one.begin <= waits_until]
+    return max(ends) if exempt("held-miss", ends) else -inf
+
+
 def _owner_and_runbook(judge, opening, receiver):
     """Return the expected owner and runbook. Once the root has recovered, people get those of the failing run."""
     if receiver.kind in _MACHINE_RECEIVERS or ROOT_IS_OK not in opening.data["summary"]:
@@ -52,6 +70,8 @@ def endings_are_mirrored(judge):
         for alert in alerts:
             since, until = _window_around(judge, alert.ended, receiver)
             if alert.last_miss is None or until > judge.seen.until or _is_webhook_down(judge, receiver, since, until):
+                continue
+            if alert.ended <= _held_until(judge, receiver, alert):
                 continue
             endings = [message for message in messages if since <= message.at <= until and not message.is_open]
             if not endings and receiver.kind != "alertmanager":

@@ -6,6 +6,8 @@ and sends. The other steps go on using the first name, as old scripts and contra
 
 from __future__ import annotations
 
+from math import inf
+
 from promises.model import Dismissal
 from promises.stories.contract_steps import apply, remove, wait_between_runs
 from promises.stories.jobs import PROPAGATION_S
@@ -58,7 +60,11 @@ def delete(player, contract, seconds=20):
 
 
 def _is_known(job):
-    return job.series.is_named and any(run.attempts for run in job.runs)
+    """Whether the series has run, and is still listed. Unless a contract names it, it leaves with its last run."""
+    contract = job.contract
+    is_selected_by_name = contract.terms and contract.terms.spec["selector"].get("series") == job.series.name
+    since = -inf if is_selected_by_name else job.player.now - job.player.company.retention
+    return job.series.is_named and any(run.attempts and run.due > since for run in job.runs)
 
 
 def _rename(player, contract, *options):
