@@ -66,6 +66,16 @@ def compare(history: History, rng: Random) -> tuple[int, int]:
     return counts[0] + fast.fold.fast.accelerated, counts[1] + fast.fold.fast.fallbacks
 
 
+@pytest.mark.parametrize("fields", [{"labels": {"trigger": "scheduled"}}, {"reason": "TIMEOUT"}])
+def test_cancelled_runs_that_are_misses_fold_identically(fields):
+    history = plain_history(0, length=0)
+    for number, phases in enumerate((["CANCELLED"], ["RUNNING", "CANCELLED"])):
+        for phase in phases:
+            event = {"job": f"default/s/i/run/{number}", "phase": phase, **fields}
+            history.records.append(Record(0, 0, None, json.dumps(event).encode(), ((KIND, EVENT),)))
+    compare(history, Random(0))
+
+
 @pytest.mark.parametrize("first", [round_ * 60 + part for round_ in ROUNDS for part in (0, 30)])
 def test_random_histories_fold_identically(first):
     """Every other history lacks what most often moves a job to Python: the fields of a second attempt and of a limit."""

@@ -9,8 +9,8 @@ from promises.managed_series import Teams
 from promises.virtual.substitution import load_product
 
 
-def ping(teams, path, body=b""):
-    status, response = teams.site.request("POST", f"/api/v1/ping/backup/{path}", teams.tokens["acme"], body)
+def ping(teams, path, body=b"", name="backup"):
+    status, response = teams.site.request("POST", f"/api/v1/ping/{name}/{path}", teams.tokens["acme"], body)
     teams.site.wait(3)
     return status, response
 
@@ -35,6 +35,26 @@ def one_host_keeps_failing(teams):
     assert teams.sent("acme")[-1]["data"]["why"] == "recovered"
 
 
+def hosts_without_a_schedule(teams):
+    """Pings that have alternated twice are separate, while the workers of the wrapper stay a pool."""
+    for path in ("0?host=db1", "0?host=db2", "1?host=db1", "0?host=db2"):
+        assert ping(teams, path, name="vacuum") == (200, b"OK")
+    for number, phase in enumerate(("SUCCEEDED", "SUCCEEDED", "FAILED", "SUCCEEDED")):
+        start = teams.site.wall_ns()
+        teams.site.wait(3)
+        run = {"name": "pooled", "id": f"run-{number}", "host": f"worker-{number % 2}", "phase": phase}
+        teams.request("acme", "script-runs", [run | {"start": start, "end": start + 10**9}])
+    teams.site.wait(70)
+    assert statuses(teams).items() >= {"vacuum": "failing", "pooled": "ok"}.items()
+    ping(teams, "0?host=db1", name="vacuum")
+    teams.site.wait(70)
+    assert statuses(teams)["vacuum"] == "ok"
+
+
+def statuses(teams):
+    return {one["name"]: one["status"] for one in teams.request("acme", "series")["series"]}
+
+
 def invalid_hosts_are_rejected(teams):
     for host in ("x" * 256, "db%0A1"):
         status, response = ping(teams, f"start?host={host}")
@@ -48,4 +68,5 @@ if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as folder:
         site = Teams(Path(folder), [], Setup(index_url="".join(sys.argv[1:]), skips_idle_time=True))
         one_host_keeps_failing(site)
+        hosts_without_a_schedule(site)
         invalid_hosts_are_rejected(site)

@@ -56,6 +56,7 @@ _OUTPUT_FIELDS = {  # schemas for the fields that Finality writes
     },
     "url": {"type": "string", "maxLength": MAX_URL, "description": "The run in its own system."},
     "labels": {"type": "object", "maxProperties": MAX_LABELS, "additionalProperties": {"type": "string"}},
+    "fold": {"type": "integer", "description": "7 if the run has labels and was first seen under that fold version."},
     "metrics": {"type": "object", "additionalProperties": {"type": "string"}},
     "delta": _VERDICTS,
     "phase": {"enum": ["", *PHASES]},

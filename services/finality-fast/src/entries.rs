@@ -80,7 +80,11 @@ impl Statement<'_> {
         out.member("contract").raw("[").text(&shape.name).raw(",").text(&shape.version).raw("]");
         out.time_if_known("created", job.created).member("delta").object(self.unmet());
         out.time_if_known("end", if kind == "outcome" { job.end } else { NO_TIME });
-        out.member("expected").raw(&shape.expected).member("job").text(self.key).member("kind").text(kind);
+        out.member("expected").raw(&shape.expected);
+        if is_whole && job.is_v7 && !job.description.labels.is_empty() {
+            out.member("fold").integer(7);
+        }
+        out.member("job").text(self.key).member("kind").text(kind);
         if is_whole {
             out.object_if_any("labels", job.description.labels.iter().map(|(name, value)| (*name, value.1)));
         }

@@ -38,7 +38,8 @@ pub struct Change {
 
 pub fn observe<'a>(mut job: Job<'a>, shape: &Shape, event: &Event<'a>, time: Time) -> Option<Change> {
     let is_overdue = 0 < job.deadline && job.deadline <= time.log_time.into();
-    if is_overdue || job.needs_reports(event, shape.limit("runTime").is_some(), shape.settle)? {
+    let may_have_failed = event.phase == "CANCELLED" && event.reason == "TIMEOUT";
+    if is_overdue || may_have_failed || job.needs_reports(event, shape.limit("runTime").is_some(), shape.settle)? {
         return None;
     }
     let parent = job.description.text(PARENT);
@@ -79,15 +80,16 @@ pub fn observe<'a>(mut job: Job<'a>, shape: &Shape, event: &Event<'a>, time: Tim
 pub fn conclude(key: &str, mut job: Job, shape: &Shape, time: Time) -> Option<Change> {
     let findings = shape.judge(&job).filter(|_| has_ended(job.phase))?;
     let outcome = shape.outcome(&job, &findings);
-    let is_cut_short = outcome == "CANCELLED"
+    let may_be_cut_short = outcome == "CANCELLED"
         && (job.slot.is_some()
+            || job.description.labels.iter().any(|(name, value)| *name == "trigger" && value.1 == "scheduled")
             || findings.iter().any(|one| matches!(one.item, "runTime" | "latency") && one.verdict == "UNMET"));
     let may_be_postponed = time.is_behind && lacks_schedule(&job, shape);
     // Only Python knows whether the start may have been lost in a gap.
     let lacks_start = job.phase == "SUCCEEDED"
         && job.earliest() == NO_TIME
         && shape.limit("runTime").or(shape.limit("latency")).is_some();
-    if is_cut_short || lacks_start || may_be_postponed || ended_late(&job, shape) {
+    if may_be_cut_short || lacks_start || may_be_postponed || ended_late(&job, shape) {
         return None;
     }
     let entry = Statement { key, job: &job, shape, findings: &findings, time: time.log_time }.outcome(outcome);

@@ -182,7 +182,8 @@ class MissedSlots:
         requests: list[str] = []
         contract = self._contract_of(run.contract[1]) if any(slot.request for slot in slots.values()) else None
         if contract is not None and contract.expect is not None and run.slot:
-            suffix = f"~{owner_suffix(run.series, run.member.labels)}" if contract.expect.per == "series" else ""
+            declared = tuple(label for label in run.member.labels if label[0] in contract.split_by)
+            suffix = f"~{owner_suffix(run.series, declared)}" if contract.expect.per == "series" else ""
             requests = request_ids(slot_key(contract, run.slot) + suffix, contract)
         chosen = slot_of(run, slots.values(), requests)
         return next((job for job, slot in slots.items() if slot is chosen), None)

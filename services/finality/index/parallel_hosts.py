@@ -1,7 +1,8 @@
 """Decides which hosts of a series are separate, for recoveries, alerts, excuses and the series' page (ADR 75).
 
-Under a schedule without `splitBy`, the index stores all hosts as one member. Two of them are separate if each has
-started a scheduled run in the same two recent slots. Hosts are given by their tags, and times are ns UTC.
+Without `splitBy`, the index stores all hosts as one member. Two of them are separate if each has started a scheduled
+run in the same two recent slots or intervals. Without fixed slots, so are two whose pings have alternated twice, as in
+A, B, A, B. Hosts are given by their tags, and times are ns UTC.
 """
 
 from __future__ import annotations
@@ -9,22 +10,27 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Iterator
 from contextlib import contextmanager
+from itertools import groupby
 
 from finality.calendar.compiled import is_rolling
 from finality.core.contracts.contract import Contract
-from finality.core.event import TRIGGER
+from finality.core.event import PING, TRIGGER
 from finality.index.database import Database
 from finality.index.packed_entries import unpack
 from finality.index.rows import Row, rows_by_id, rows_by_key
 from finality.index.run_merging import decode_run
 from finality.index.runs import LATEST, StoredRun
-from finality.index.series_members import is_placeholder_key
+from finality.index.search_text import tag_of
+from finality.index.series_members import DAY, is_placeholder_key
 from finality.index.series_table import find_series_id
 from finality.index.timeline.adapter.host_slots import HOST, host_slots_of, host_tag
 from finality.index.timeline.records import HostSlots, MissFacts, Success
 from finality.index.verdict_table import decode_verdict, verdicts_of
 
 _SHARED_SLOTS = 2
+_ALTERNATIONS = 2
+_PING = tag_of(f"{PING}=true")
+_PING_MEMORY_NS = 35 * DAY  # This includes the previous run of a monthly job.
 _MAX_RUNS = 100  # of one host in the slots that are compared
 _MAX_HOSTS = 100  # A search for hosts reads one run of each, and stops after this many.
 _MAX_MISSES = 1_000
@@ -54,16 +60,18 @@ class ParallelHosts:
             return False
         pair = (series, other, own.host)
         if pair not in self._pairs:
-            used = self._slots_used(series, other, own)
-            if len(used) < _SHARED_SLOTS or len(used & self._slots_used(series, own.host, own)) < _SHARED_SLOTS:
+            if not (self._share_slots(series, other, own) or self._have_alternated(series, other, own)):
                 return False
             self._pairs.add(pair)
         return True
 
     def others(self, series: int, own: HostSlots | None) -> Iterator[str]:
         """Yield the hosts that are separate from a run's host."""
-        if own is not None and len(self._slots_used(series, own.host, own)) >= _SHARED_SLOTS:
-            hosts = (_tag(row) for row in self.latest_runs(series, own.bounds[0], own.bounds[-1]))
+        if own is None:
+            return
+        has_pinged = len(self._ping_times(series, own.host, own)) >= _ALTERNATIONS
+        if has_pinged or len(self._slots_used(series, own.host, own)) >= _SHARED_SLOTS:
+            hosts = (_tag(row) for row in self.latest_runs(series, _compared_since(own), own.bounds[-1]))
             yield from (host for host in hosts if self.are_separate(series, host, own))
 
     def latest_runs(self, series: int, since: int, until: int, limit: int = _MAX_HOSTS) -> Iterator[Row]:
@@ -83,6 +91,27 @@ class ParallelHosts:
                 yield row
             else:
                 until -= 1
+
+    def _share_slots(self, series: int, other: str, own: HostSlots) -> bool:
+        used = self._slots_used(series, other, own)
+        return len(used) >= _SHARED_SLOTS and len(used & self._slots_used(series, own.host, own)) >= _SHARED_SLOTS
+
+    def _have_alternated(self, series: int, other: str, own: HostSlots) -> bool:
+        pings = sorted((at, host) for host in (other, own.host) for at in self._ping_times(series, host, own))
+        turns = [host for host, _ in groupby(host for _, host in pings)]
+        return len(turns) >= 2 * _ALTERNATIONS
+
+    def _ping_times(self, series: int, host: str, slots: HostSlots) -> list[int]:
+        """Return the starts of the latest runs that a host has reported by pings, if those count for these slots."""
+        if not slots.is_ping:
+            return []
+        sql = (
+            "select at from jobs indexed by jobs_by_series where series = ? and at >= ? and at < ? "
+            f"and instr(tags, ?) > 0 and instr(tags, ?) > 0 order by at desc limit {_MAX_RUNS}"
+        )
+        return [
+            at for (at,) in self._base.execute(sql, (series, _compared_since(slots), slots.bounds[-1], host, _PING))
+        ]
 
     def _slots_used(self, series: int, host: str, slots: HostSlots) -> set[int]:
         """Return the positions of the slots in which a host has started a scheduled run."""
@@ -148,6 +177,10 @@ def stopped_hosts(base: Database, series_name: str, contract: Contract | None, *
     since = 0 if with_aged else 2 * current.bounds[-2] - current.aged_at
     absent = (row for row in hosts.latest_runs(series, since, LATEST) if row.run.began < current.bounds[-3])
     return [row for row in absent if any(hosts.others(series, host_slots_of(row.run, contract)))]
+
+
+def _compared_since(slots: HostSlots) -> int:
+    return max(0, min(slots.bounds[0], slots.bounds[-2] - _PING_MEMORY_NS)) if slots.is_ping else slots.bounds[0]
 
 
 def _tag(row: Row) -> str:

@@ -23,7 +23,7 @@ from finality.index.timeline.adapter.version_4.inherited_results import (
 )
 
 # An entry may omit these. Every entry states the current message, so a retry clears the error of the attempt before.
-_DESCRIPTIVE: tuple[str, ...] = ("name", "series", "labels", "url")
+_DESCRIPTIVE: tuple[str, ...] = ("name", "series", "labels", "fold", "url")
 _OF_THE_KEY = (*_DESCRIPTIVE, "moved_to")  # No entry has `moved_to`, but a later one must not undo the move.
 _OF_ONE_RUN = ("created", "start", "attempts", "metrics", "parent", "slot")
 _SET_BY_INDEX = (

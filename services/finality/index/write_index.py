@@ -10,6 +10,7 @@ from finality.core.event import ENDED, ORDER_LABEL
 from finality.core.results.success_rate import Achieved
 from finality.core.series_aliases import Aliases
 from finality.index.attempt_timers import drop_timer, due_timers, is_expired, set_timer, set_waiting
+from finality.index.branches import member_labels, names_branch
 from finality.index.changes_from_entries import Change, Ended, Mark, change_of, count_ended, ended_of, remembered
 from finality.index.compression_dictionary import SiteDictionary
 from finality.index.counting_rules import counts_as_release_1_2
@@ -359,6 +360,8 @@ class _Classifier:
         elif run.earlier is not None:  # The batch had its earlier entries.
             self._follow_attempts(batch.put(run, 0, entry), run, change.changed * 10**6)
         run.uncounted, run.split = self._is_uncounted(run), split_of(run.contract[1]) if run.group else ()
+        if run.group and names_branch(run):
+            run.split = member_labels(run, self._contract_of(run.contract[1]))
         if run.group and HOST in run.labels:
             run.compares_hosts = may_have_parallel_hosts(run, self._contract_of(run.contract[1]))
         job = self._store(run, place_of(change.changed, change.number), entry)

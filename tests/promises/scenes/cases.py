@@ -199,6 +199,51 @@ def one_of_two_failing_hosts_is_excused(team):
     return expected_views("failing", met=4, missed=2) | {"firing_runs": 1}
 
 
+def second_host_under_an_interval(team, rounds=2):
+    """Both hosts run in each interval, and the first fails in the last one."""
+    team.apply_contract(expect={"every": "2m", "grace": "1h"})
+    for number in range(rounds):
+        team.wait_until(team.hour + 120 * number)
+        team.finish(f"db1-{number}", "FAILED" if number == rounds - 1 else "SUCCEEDED", labels={"host": "db1"})
+        team.finish(f"db2-{number}", "SUCCEEDED", labels={"host": "db2"})
+    return expected_views("failing" if rounds > 1 else "ok", met=2 * rounds - 1, missed=1)
+
+
+def pool_of_workers(team, **spec):
+    """Two workers take turns, so the next run recovers a failure."""
+    team.apply_contract(**spec)
+    for number in range(7):
+        team.wait_until(team.hour + 120 * number)
+        team.finish(number, "FAILED" if number == 5 else "SUCCEEDED", labels={"host": f"worker-{number % 2}"})
+    return expected_views("ok", met=6, missed=1)
+
+
+def branches(team, *runs, status):
+    """Each run is a branch and a phase."""
+    team.apply_contract()
+    team.source = "github"
+    for number, (branch, phase) in enumerate(runs):
+        team.finish(number, phase, labels={"branch": branch, "trigger": "push"})
+    phases = [phase for _, phase in runs]
+    return expected_views(status, phases.count("SUCCEEDED"), phases.count("FAILED"), phases.count("CANCELLED"))
+
+
+def pull_request_after_a_failure_on_main(team):
+    return branches(team, ("main", "FAILED"), ("fix", "SUCCEEDED"), status="failing")
+
+
+def pull_requests_that_cancel_each_other(team):
+    runs = [("fix", "CANCELLED"), ("docs", "CANCELLED"), ("fix", "CANCELLED"), ("fix", "SUCCEEDED")]
+    return branches(team, *runs, status="ok")
+
+
+def cancelled_run(team, is_miss, **fields):
+    team.apply_contract()
+    team.finish("first", "SUCCEEDED")
+    team.finish("second", "CANCELLED", **fields)
+    return expected_views("failing", met=1, missed=1) if is_miss else expected_views("ok", met=1, neither=1)
+
+
 def _miss_a_slot(team):
     team.apply_contract(expect=_HOURLY)
     team.wait_until(team.hour + 90)
@@ -232,4 +277,13 @@ CASES = {
     "older-success-is-repeated-after-a-missed-slot": older_success_is_repeated_after_a_missed_slot,
     "failed-retry-of-an-older-run-is-excused": failed_retry_of_an_older_run_is_excused,
     "one-of-two-failing-hosts-is-excused": one_of_two_failing_hosts_is_excused,
+    "second-host-in-two-intervals": second_host_under_an_interval,
+    "second-host-in-one-interval": partial(second_host_under_an_interval, rounds=1),
+    "pool-of-workers": pool_of_workers,
+    "pool-of-workers-under-an-interval": partial(pool_of_workers, expect={"every": "2m", "grace": "1h"}),
+    "pull-request-after-a-failure-on-main": pull_request_after_a_failure_on_main,
+    "pull-requests-that-cancel-each-other": pull_requests_that_cancel_each_other,
+    "cancelled-scheduled-run": partial(cancelled_run, is_miss=True, labels=_SCHEDULED),
+    "scheduled-run-cancelled-by-a-person": partial(cancelled_run, is_miss=False, labels=_SCHEDULED, reason="USER"),
+    "run-cancelled-by-a-timeout": partial(cancelled_run, is_miss=True, reason="TIMEOUT"),
 }

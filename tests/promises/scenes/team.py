@@ -20,6 +20,7 @@ class SceneTeam(Teams):
     def __init__(self, folder, index_url):
         super().__init__(folder, [], Setup(index_url=index_url, skips_idle_time=True))
         self.hour = (self.now // 3_600 + 1) * 3_600
+        self.source = "canonical"  # in the keys of its jobs
         self._stop = Fault("stop", "validator", 0, 0)
 
     @property
@@ -37,7 +38,7 @@ class SceneTeam(Teams):
 
     def report(self, ident, phase, **fields):
         """Send one event, and return its job's key. Times are in seconds."""
-        job = f"acme/canonical/prod/run/{ident}"
+        job = f"acme/{self.source}/prod/run/{ident}"
         fields = {"at": fields.get("end") or fields["start"]} | fields
         times = {name: iso(fields[name]) for name in ("at", "start", "end", "slot") if name in fields}
         self.request("acme", "events/canonical", {"job": job, "series": SERIES, "phase": phase} | fields | times)

@@ -59,9 +59,11 @@ def github_check(ident, conclusion, started, completed):
     return {"check_run": named | {"status": "completed", "conclusion": conclusion} | times}
 
 
-def github_run(conclusion, created, updated):
+def github_run(conclusion, created, updated, **more):
     times = {"created_at": time_of(created), "updated_at": time_of(updated)}
-    return {"workflow_run": {"id": 7, "name": "nightly", "status": "completed", "conclusion": conclusion, **times}}
+    return {
+        "workflow_run": {"id": 7, "name": "nightly", "status": "completed", "conclusion": conclusion, **times} | more
+    }
 
 
 def jenkins_build(number, result, started, *causes):
@@ -70,6 +72,13 @@ def jenkins_build(number, result, started, *causes):
     times = {"timestamp": (BEGIN_S + started * 60) * 1_000, "duration": 60_000}
     url = f"https://ci.example.com/job/data/job/load%20all/{number}/"
     return {"number": number, "url": url, "result": result, "building": False, "actions": [{"causes": rows}], **times}
+
+
+def jenkins_aborted(interruption, *causes):
+    """A build that was interrupted by a cause of this class."""
+    build = jenkins_build(4, "ABORTED", 0, *causes)
+    build["actions"].append({"_class": "jenkins.model.InterruptedBuildAction", "causes": [{"_class": interruption}]})
+    return build
 
 
 def kubernetes_object(group, kind, uid, created, status, **metadata):

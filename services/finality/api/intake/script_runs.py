@@ -9,7 +9,7 @@ import msgspec
 
 from finality.api.intake.request_to_records import Sent, series_of
 from finality.core.errors import Rejected, UsageError
-from finality.core.event import DELAYED, ORDER_LABEL, UNREADABLE, Event, check_event, encode_event
+from finality.core.event import DELAYED, ORDER_LABEL, PING, UNREADABLE, Event, check_event, encode_event
 from finality.core.job_key import job_key
 from finality.features.scripts.arguments import MAX_ATTEMPTS
 from finality.features.scripts.reported_run import RUN_ID, check_labels, check_name
@@ -73,6 +73,7 @@ def record_of(tenant: str, report: ScriptReport, is_ping: bool = False, attempt:
     labels = {
         **check_labels(report.labels),
         "host": "" if report.is_by_hand else report.host,  # A retry elsewhere must not move the run to another member.
+        PING: "true" if is_ping and report.host else "",
         ORDER_LABEL: report.order,
         DELAYED: "true" * is_delayed,
     }

@@ -4,7 +4,8 @@ The entries of one input record are ordered by `RANKS`, and within a rank by due
 numbers them identically. They contain error codes, never a library's message.
 
 Deltas, outcomes and amendments also describe their job; see `describing/`. The fields from
-`basis` on exist only under a contract with terms across runs; see `across_runs/`.
+`basis` on exist only under a contract with terms across runs; see `across_runs/`. `fold` is 7 beside the labels of a
+job that was first seen under that version, because the index then reads some of them differently.
 """
 
 from __future__ import annotations
@@ -120,6 +121,7 @@ class DeltaEntry(msgspec.Struct, omit_defaults=True, tag="delta", tag_field="kin
     reason: str = ""
     word: str = ""
     attempt_history: tuple[AttemptEntry, ...] = ()
+    fold: int = 0
 
 
 class CommandEntry(msgspec.Struct, omit_defaults=True, tag="command", tag_field="kind"):
@@ -187,6 +189,7 @@ class OutcomeEntry(msgspec.Struct, omit_defaults=True, gc=False):
     arrived: str = ""
     sender: str = ""
     attempt_history: tuple[AttemptEntry, ...] = ()
+    fold: int = 0
 
     @property
     def verdict(self) -> tuple[object, ...]:

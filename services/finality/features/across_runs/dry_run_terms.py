@@ -13,6 +13,7 @@ import msgspec
 from finality.core.contracts.contract import Contract
 from finality.core.log.cross_run_evidence import EvidenceRecord
 from finality.features.across_runs.evaluate_terms import decide
+from finality.index.branches import member_labels
 from finality.index.run_merging import inherit
 from finality.index.runs import StoredRun
 from finality.index.series_members import Member
@@ -28,7 +29,7 @@ class RecordedTerms:
 
     def __init__(self, contracts: Sequence[Contract]) -> None:
         self._contracts = {(one.tenant, one.name): one for one in contracts if one.terms is not None}
-        self._split = {(one.tenant, one.name): one.split_by for one in contracts}
+        self._all_contracts = {(one.tenant, one.name): one for one in contracts}
         self._runs: dict[str, StoredRun] = {}
         self._ordered: dict[_Place, list[tuple[int, str]]] = {}
         self._members: dict[_Place, dict[Member, list[tuple[int, str]]]] = {}
@@ -40,9 +41,9 @@ class RecordedTerms:
             return
         run = msgspec.convert(entry, StoredRun)
         run.time = ""  # All of a recording has arrived before anything is evaluated.
-        run.split = self._split.get((run.tenant, run.contract[0]), ())
         if (before := self._runs.get(run.job)) is not None:
             inherit(run, before)
+        run.split = member_labels(run, self._all_contracts.get((run.tenant, run.contract[0])))
         self._runs[run.job] = run
 
     def evidence(self) -> Iterator[EvidenceRecord]:

@@ -10,6 +10,7 @@ from finality.core.log.read_entries import CertifiedEntry
 from finality.features.alerts.rules.describe_problem import is_repeat, problem_of, with_remarks, zone_of
 from finality.features.alerts.rules.misses_from_entries import ContractOf, record_of
 from finality.features.alerts.service import Alerting
+from finality.index.branches import member_labels
 from finality.index.changes_from_entries import is_indexed
 from finality.index.launched_spark_runs import is_left_to_launcher
 from finality.index.partial_entry_decoder import decode_head
@@ -59,7 +60,7 @@ class InterimMisses:
         with self._alerting.lock:
             registry = self._alerting.registry
             run.alias = run.alias_under(registry.aliases)
-            run.split = contract.split_by if contract is not None and run.group else ()
+            run.split = member_labels(run, contract) if run.group else ()
             if self._alerting.outbox.misses.find("subject", run.job):
                 return
             if not (registry.dismissal(run) or self._is_history(run)):
@@ -85,6 +86,8 @@ class InterimMisses:
         """Whether the entry may lack labels that decide who gets the alert. Only a real run's outcome has them all."""
         if run.outcome and not is_placeholder_key(run.job):
             return False
+        if run.origin[1] == "github" and not (run.labels or is_placeholder_key(run.job)):
+            return True  # Its branch decides its member.
         if self._has_label_filters or (contract is not None and contract.alerts and contract.alerts.routes):
             return True
         return contract is not None and not run.labels.keys() >= set(contract.split_by)

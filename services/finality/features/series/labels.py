@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from finality.core.event import CONTINUES, DELAYED, ORDER_LABEL, TRIGGER
+from finality.core.event import CONTINUES, DELAYED, ORDER_LABEL, PING, TRIGGER
 from finality.core.job_key import parse_job_key
 from finality.index.read_index import IndexReader
 from finality.index.runs import StoredRun
@@ -32,7 +32,7 @@ def recent_labels(
     if not keys and not member:
         keys = [jobs.ask(latest_real_run_of_contract, tenant, contract, until)]
     rows = filter(None, map(jobs.job, keys))
-    omitted = {CONTINUES, DELAYED, ORDER_LABEL, TRIGGER, *split_by}
+    omitted = {CONTINUES, DELAYED, ORDER_LABEL, PING, TRIGGER, *split_by}
     return [{name: value for name, value in row.run.labels.items() if name not in omitted} for row in rows]
 
 

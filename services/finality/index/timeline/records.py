@@ -47,11 +47,13 @@ class EmptySlot(NamedTuple):
 class HostSlots(NamedTuple):
     """The tag of a run's host, and when the slots begin in which that host is compared with others.
 
-    The last of the `bounds` is the end of the run's own slot.
+    The last of the `bounds` is the end of the run's own slot. Without fixed slots, they are those of intervals.
+    `is_ping` says that the slots are not fixed and that a ping named the host.
     """
 
     host: str
     bounds: tuple[int, ...]
+    is_ping: bool = False
 
     @property
     def aged_at(self) -> int:

@@ -27,7 +27,7 @@ _CONCLUSIONS = {
     "failure": ("FAILED", "ERROR"),
     "timed_out": ("FAILED", "TIMEOUT"),
     "startup_failure": ("FAILED", "STARTUP_FAILURE"),
-    "cancelled": ("CANCELLED", "USER"),
+    "cancelled": ("CANCELLED", ""),  # by a person, a newer run or `timeout-minutes`
     "skipped": ("SKIPPED", ""),
     "action_required": ("PAUSED", "ACTION_REQUIRED"),
     "stale": ("INCONCLUSIVE", "STALE"),  # GitHub gave up waiting for a result

@@ -58,8 +58,10 @@ def workflow(box: JsonObject) -> State:
     """
     status = object_at(box, "status")
     state = _state(status)
-    if state.phase == "FAILED" and text_at(box, "spec", "shutdown"):
-        return state._replace(phase="CANCELLED", reason="USER")
+    if state.phase in ("FAILED", "CANCELLED") and (strategy := text_at(box, "spec", "shutdown")):
+        # A CronWorkflow with `concurrencyPolicy: Replace` terminates a run too, but names no actor.
+        is_by_hand = strategy != "Terminate" or text_at(box, "metadata", "labels", "workflows.argoproj.io/actor")
+        return state._replace(phase="CANCELLED", reason="USER" if is_by_hand else "TERMINATED")
     if state.phase == "RUNNING" and text_at(box, "spec", "shutdown"):
         return state._replace(phase="CANCELLING")
     if state.phase == "RUNNING" and object_at(box, "spec").get("suspend") is True:

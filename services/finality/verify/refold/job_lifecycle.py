@@ -44,6 +44,12 @@ from finality.verify.refold.requirements.select_contract import revealed
 FAMILY = 1000  # the most children that end with their root in one step
 
 
+def _as_judged(job: Job, event: dict[str, Any]) -> dict[str, Any]:
+    """Return the event that a job merges. From version 7, a run that a timeout has cancelled has failed."""
+    has_timed_out = (event["phase"], event["reason"], event["parent"]) == ("CANCELLED", "TIMEOUT", "")
+    return event | {"phase": "FAILED"} if job.is_v7 and has_timed_out else event
+
+
 class JobLifecycle:
     """Applies the job lifecycle rules when an event arrives or a timer is due."""
 
@@ -71,7 +77,7 @@ class JobLifecycle:
         job.is_v5 = version >= 5
         job.stored = max(0, int(event["stored"] or 0)) if self.world.ticks or event["history"] else 0
         self._begin(job, event)
-        code = self._take(job, event)
+        code = self._take(job, _as_judged(job, event))
         if contract.cascade and key in self.world.open_jobs and self._has_ended(job.root):
             self._finish(job, CASCADED)
         return code
@@ -105,12 +111,13 @@ class JobLifecycle:
         self._select_again(job, event)
         if job.contract.follows:
             job.contract = self.world.contract_of(job.contract.tenant, job.contract.name) or job.contract
-        return self._take(job, event)
+        return self._take(job, _as_judged(job, event))
 
     def late(self, job: Job, event: dict[str, Any]) -> None:
         """Merge a late event into a finished job, and emit an amendment if its entry changes."""
         before = outcome_entry(self.world, job)
         size = job.description.size
+        event = _as_judged(job, event)
         if job.is_v4:
             self._select_again(job, event)
             time_limits.prepare(self.world, job, event)

@@ -47,6 +47,29 @@ def test_any_host_recovers_without_two_shared_slots_or_with_the_rule_turned_off(
     assert (slot(site, 2.05, "db1"), site.series("load").status) == (["recovered"], "ok")
 
 
+@pytest.mark.parametrize(("fold", "sent"), [(7, []), (6, ["recovered"])])
+@pytest.mark.parametrize(
+    ("spec", "labels", "second_round"),
+    [
+        ({"expect": {"every": "1h", "grace": "10m"}}, {}, 1.5),
+        ({"expect": {"successEvery": "1h", "grace": "10m"}}, {}, 1.5),
+        ({}, {"finality.ping": "true"}, 0.6),
+        ({}, {"finality.ping": "true"}, 30 * 24),
+    ],
+)
+def test_hosts_are_separate_without_fixed_slots_from_version_7(watched, fold, sent, spec, labels, second_round):
+    site = watched(load=spec)
+    slot(site, 0.5, "db1", "db2", **labels)
+    assert slot(site, second_round, "db1!", **labels) == ["VIOLATED"]
+    assert slot(site, second_round + 0.05, "db2", **labels) == sent
+
+
+def test_pings_from_a_host_that_stands_in_once_are_a_recovery(watched):
+    site = watched(load={})
+    assert slot(site, 1, "db1", "db1", "db1!", **{"finality.ping": "true"}) == ["VIOLATED"]
+    assert slot(site, 2, "db2", **{"finality.ping": "true"}) == ["recovered"]
+
+
 def test_hosts_that_take_turns_recover_each_other(watched):
     site = watched(load={**HOURLY, "expect": {"cron": "* * * * *", "grace": "5m"}})
     for number in range(1, 7):

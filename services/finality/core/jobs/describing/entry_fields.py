@@ -77,6 +77,7 @@ def add_description(entry: DeltaEntry | OutcomeEntry, job: Job) -> None:
         whole = job.description.whole
         entry.name, entry.series, entry.parent, entry.url = whole.name, whole.series, whole.parent, whole.url
         entry.labels, entry.slot, entry.message = whole.labels or None, job.description.slot, message_of(job)
+        entry.fold = 7 if job.is_v7 and whole.labels else 0
         if whole.labels and job.extra is not None and job.extra.label_values:
             judged = judged_labels(job)
             entry.labels = {name: judged.get(name, value)[:MAX_TEXT] for name, value in whole.labels.items()}

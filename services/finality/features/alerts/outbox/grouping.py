@@ -88,7 +88,7 @@ def leaves_at(miss: Miss, quiet: int) -> int | None:
     """Return when an unrecovered miss ages out and stops keeping its alert open, or None if it does not."""
     if miss.end_reason or miss.is_recurring or any(one.state == "silenced" for one in miss.receipts.values()):
         return None
-    is_brief = miss.cause == "NOT_JUDGED" or (miss.series and not miss.by_series)
+    is_brief = miss.cause == "NOT_JUDGED" or miss.is_one_off_branch or (miss.series and not miss.by_series)
     return miss.joined + (quiet if is_brief else _FORGOTTEN_MS)
 
 

@@ -74,6 +74,7 @@ class Miss(msgspec.Struct, omit_defaults=True):
     route: tuple[str, ...] = ()
     by_series: bool = False
     is_recurring: bool = False
+    is_one_off_branch: bool = False
     remind: int = 0
     fingerprint: int = 0
     entry: int = 0  # The position of the job's last processed entry, as in `Mark.number`.

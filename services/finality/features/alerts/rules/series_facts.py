@@ -56,6 +56,10 @@ class SeriesFacts:
             self._recurring[tenant, series] = Activity.of(latest_start, LATEST).third_day > 0
         return self._recurring[tenant, series]
 
+    def has_run(self, tenant: str, series: str, labels: tuple[str, ...]) -> bool:
+        """Whether a series has a run with all these labels, each of which is `name=value`."""
+        return bool(self._jobs.runs(RunQuery(tenant, 1, series, labels=labels)))
+
     def streak(self, subject: StoredRun, miss: MissFacts, needed: int, will_miss: Callable[[str], bool]) -> int:
         """Return the length of the streak of consecutive missed runs that includes `subject`.
 

@@ -8,7 +8,9 @@ from itertools import pairwise
 from finality.calendar.compiled import Schedule, is_rolling, schedule_of
 from finality.calendar.pattern import ScheduleError
 from finality.core.contracts.contract import Contract
-from finality.index.runs import StoredRun
+from finality.core.contracts.quantity import parse_duration
+from finality.core.event import PING
+from finality.index.runs import LATEST, StoredRun
 from finality.index.search_text import tag_of
 from finality.index.series_members import DAY, is_placeholder_key
 from finality.index.timeline.records import HostSlots
@@ -19,10 +21,12 @@ _MINUTE = 60 * 10**9
 
 
 def may_have_parallel_hosts(run: StoredRun, contract: Contract | None) -> bool:
-    """Whether a run names its host, and its contract has slots and leaves `splitBy` unset."""
-    if contract is None or contract.expect is None or contract.split_by or contract.is_never_split:
+    """Whether a run names its host, has slots or intervals, and its contract leaves `splitBy` unset."""
+    if contract is not None and (contract.split_by or contract.is_never_split):
         return False
-    return bool(run.labels.get(HOST)) and not is_rolling(contract.expect) and not is_placeholder_key(run.job)
+    if not run.labels.get(HOST) or is_placeholder_key(run.job):
+        return False
+    return _has_fixed_slots(contract) or bool(_interval_ns(run, contract))
 
 
 def host_of(run: StoredRun) -> str:
@@ -37,13 +41,35 @@ def host_tag(host: str) -> str:
 
 def host_slots_of(run: StoredRun, contract: Contract | None) -> HostSlots | None:
     """Return a run's host with the slots up to its own, or None if the run has no earlier slot."""
-    if contract is None or contract.expect is None or not host_of(run):
+    if not host_of(run):
+        return None
+    if interval_ns := _interval_ns(run, contract):
+        begin = run.appeared - interval_ns // 10  # Hosts that take turns may start a little early.
+        begins = (begin + number * interval_ns for number in range(1 - _SLOTS, 2))
+        return HostSlots(host_of(run), tuple(max(0, min(at, LATEST)) for at in begins), PING in run.labels)
+    if contract is None or contract.expect is None:
         return None
     try:
         bounds = _bounds(schedule_of(contract.expect), run.slot_ns or run.appeared)
     except ScheduleError:
         return None
     return HostSlots(host_of(run), bounds) if len(bounds) > 2 else None
+
+
+def _has_fixed_slots(contract: Contract | None) -> bool:
+    return contract is not None and contract.expect is not None and not is_rolling(contract.expect)
+
+
+def _interval_ns(run: StoredRun, contract: Contract | None) -> int:
+    """Return the length of the intervals that stand in for a run's slots, or 0 if there are none.
+
+    Without a schedule, only a ping has intervals, because the wrapper also names each worker of a pool.
+    """
+    if run.fold < 7 or _has_fixed_slots(contract):
+        return 0
+    if contract is None or (expect := contract.expect) is None:
+        return DAY if PING in run.labels else 0
+    return parse_duration(expect.success_every or expect.every or "")
 
 
 @lru_cache(1_024)  # Each entry of a run needs the same result, and so do the other runs of its slot.

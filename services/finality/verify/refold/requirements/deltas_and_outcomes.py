@@ -38,10 +38,16 @@ def described(world: World, job: Job) -> dict[str, Any]:
     if world.fold_version < 3:
         return {}
     fields = job.description.fields()
+    if job.is_v7 and "labels" in fields:
+        fields = fields | {"fold": 7}
     return fields | {"reruns": job.reruns} if job.requests and job.reruns else fields
 
 
 def _is_cut_short(job: Job, delta: dict[str, str]) -> bool:
+    if job.is_v7 and job.evidence.phase == "CANCELLED" and job.evidence.reason not in ("USER", "REMOVED"):
+        trigger = job.description.labels.get("trigger")
+        if trigger is not None and trigger[1] == "scheduled":
+            return True
     exceeded = ("UNMET", "UNKNOWN") if BEYOND_LIMIT in job.flags else ("UNMET",)
     return job.slot is not None or any(delta.get(item) in exceeded for item in ("latency", "runTime"))
 

@@ -103,7 +103,7 @@ export const now = () => clock(new Date())
 
 const MARKS = {
   OVERDUE: 'The run is still open beyond its time limit.',
-  CUT_SHORT: 'The run was cancelled after it had already had a problem.',
+  CUT_SHORT: 'The run was cancelled although it was scheduled or had exceeded a time limit.',
   BREAKER_OPEN: 'An action is paused because it failed too often.',
   AWAITING_EVIDENCE: 'The run has ended, and is waiting to be compared with other runs.',
   NO_HISTORY: 'The series has too few earlier runs for a baseline, so that requirement was not applied.',

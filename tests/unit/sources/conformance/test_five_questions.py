@@ -1,4 +1,4 @@
-"""Every source says how its system retries, copies, waits and leaves children open, and maps these cases correctly."""
+"""Every source answers five questions about its system, and maps these cases correctly."""
 
 import json
 
@@ -6,11 +6,12 @@ import pytest
 
 from finality.cli.sources import _check
 from finality.features.contracts.dry_run import Rehearsal
+from finality.index.miss_definition import miss_of_result
 from finality.sources.declared.presets import preset_names, preset_text
 from finality.sources.files import FileRecords
 from finality.sources.registry import SOURCES
-from support.conformance.four_questions import ANSWERS
-from support.conformance.system_records import BEGIN_S
+from support.conformance.five_questions import ANSWERS
+from support.conformance.system_records import BEGIN_S, github_run, jenkins_aborted
 from support.contract_documents import contract
 from support.records.declared_sources import source_in
 
@@ -43,9 +44,14 @@ def jobs_of(folder, source, records):
     return found["jobs"]
 
 
-def outcomes(folder, source, records):
+def dry_run(folder, source, records):
     rehearsal = Rehearsal([contract({"selector": {}})])
     rehearsal.read(recording(folder, source, records), lambda *_: None)
+    return rehearsal
+
+
+def outcomes(folder, source, records):
+    rehearsal = dry_run(folder, source, records)
     return rehearsal.count(rehearsal.results())
 
 
@@ -53,9 +59,9 @@ def nanoseconds(minute):
     return str((BEGIN_S + minute * 60) * 10**9)
 
 
-def test_every_source_and_preset_answers_the_four_questions():
+def test_every_source_and_preset_answers_the_five_questions():
     shipped = {kind.name for kind in SOURCES} | {f"preset:{name}" for name in preset_names()}
-    assert ANSWERS.keys() == shipped, "answer them in tests/support/conformance/four_questions.py"
+    assert ANSWERS.keys() == shipped, "answer them in tests/support/conformance/five_questions.py"
     assert all(answer.text for answers in ANSWERS.values() for answer in answers)
 
 
@@ -89,3 +95,26 @@ def test_a_child_ends_with_its_parent_unless_its_system_can_still_run_it(tmp_pat
         jobs = jobs_of(tmp_path, source, ordered)
         (child,) = [job for job in jobs if job["key"].endswith(("child", "/job/1", "/job/101", "/4.0"))]
         assert child["phase"] == name.split()[0]
+
+
+@proofs("timeout")
+def test_a_run_that_timed_out_is_a_miss(tmp_path, source, name, records):
+    (result,) = dry_run(tmp_path, source, records).results()
+    assert result["phase"] == name.split()[0]
+    assert miss_of_result(result) == "VIOLATED"
+
+
+_TIMER = ("hudson.triggers.TimerTrigger$TimerTriggerCause", "Started by timer")
+
+
+@pytest.mark.parametrize(
+    ("source", "record"),
+    [
+        ("jenkins", jenkins_aborted("jenkins.model.CauseOfInterruption$UserInterruption", _TIMER)),
+        ("github", github_run("cancelled", 0, 9, event="pull_request")),
+    ],
+)
+def test_a_run_that_a_person_or_a_newer_push_cancelled_is_no_miss(tmp_path, source, record):
+    (result,) = dry_run(tmp_path, source, [record]).results()
+    assert result["outcome"] == "CANCELLED"
+    assert not miss_of_result(result)

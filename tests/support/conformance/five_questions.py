@@ -1,9 +1,10 @@
-"""Each source's answers to four questions about its system, with the records that prove them.
+"""Each source's answers to five questions about its system, with the records that prove them.
 
 1. `successor`: how does it retry or continue a run under a new ID? A proof is a failure and its successful successor.
 2. `copy`: does it copy results into a rerun? A proof has a job that was created after it ran from minute 1 to 9.
 3. `wait`: does it create a run long before it starts? A proof has a job that waited, and ran from minute 60 or never.
 4. `child`: can a child stay open after its parent has ended? A proof has such a child, and the phase that it must get.
+5. `timeout`: how does it report a timeout? A proof has one run that timed out, which must be a miss.
 
 A proof is a list of records, or the text of a file. An answer without one says that the case does not arise.
 """
@@ -24,6 +25,7 @@ from support.conformance.system_records import (
     github_run,
     gitlab_job,
     gitlab_pipeline,
+    jenkins_aborted,
     jenkins_build,
     kubernetes_object,
     lineage_event,
@@ -36,7 +38,7 @@ from support.conformance.system_records import (
 
 
 class Answer(NamedTuple):
-    """`proofs` maps a name to the records. For `child`, the name starts with the child's phase."""
+    """`proofs` maps a name to the records. For `child` and `timeout`, the name starts with the job's phase."""
 
     text: str
     proofs: Mapping[str, Any] = {}
@@ -47,6 +49,7 @@ class Answers(NamedTuple):
     copy: Answer
     wait: Answer
     child: Answer
+    timeout: Answer
 
 
 _NO_COPY = Answer("No. A rerun reports only what it runs.")
@@ -82,6 +85,13 @@ def _own(wrap) -> Answers:
         Answer("The sender states the times, and they are kept.", {"stated": list(map(wrap, _OWN_COPY))}),
         Answer("The sender reports PENDING until the start.", {"pending": list(map(wrap, _OWN_WAIT))}),
         Answer("The sender reports ends_children.", {"INCONCLUSIVE": list(map(wrap, _OWN_CHILD))}),
+        Answer(
+            "The sender reports the reason TIMEOUT.",
+            {
+                f"FAILED if sent as {phase}": [wrap(own_event("slow", phase, 9, reason="TIMEOUT"))]
+                for phase in ("FAILED", "CANCELLED")
+            },
+        ),
     )
 
 
@@ -111,6 +121,33 @@ def _spring(execution: int, status: str, minute: int) -> dict[str, Any]:
     return {"op": "u", "source": source, "after": row | {"end_time": time_of(minute)}}
 
 
+def _aws(kind: str, **detail: Any) -> list[Any]:
+    return [{"detail-type": kind, "time": time_of(9), "detail": detail}]
+
+
+def _timed_out(group: str, kind: str, status: dict[str, Any]) -> list[Any]:
+    return [kubernetes_object(group, kind, "slow", 0, status)]
+
+
+def _replaced_workflow() -> list[Any]:
+    notes = {"workflows.argoproj.io/scheduled-time": time_of(0)}
+    status = {"phase": "Failed", "finishedAt": time_of(60), "message": "Stopped with strategy 'Terminate'"}
+    workflow = kubernetes_object("argoproj.io", "Workflow", "slow", 0, status, annotations=notes)
+    return [workflow | {"spec": {"shutdown": "Terminate"}}]
+
+
+def _dag_run(state: str) -> list[Any]:
+    row = {"id": 1, "dag_id": "export", "run_id": "slow", "run_type": "scheduled", "state": state, "clear_number": 0}
+    source = {"table": "dag_run", "ts_ms": BEGIN_S * 1_000, "lsn": 1}
+    return [{"op": "u", "source": source, "after": row | {"start_date": time_of(0), "end_date": time_of(9)}}]
+
+
+def _prefect(kind: str, name: str) -> list[Any]:
+    state = {"prefect.state-type": kind, "prefect.state-name": name, "prefect.run-count": "1"}
+    resource = {"prefect.resource.id": "prefect.flow-run.slow", "prefect.resource.name": "slow", **state}
+    return [{"event": f"prefect.flow-run.{name}", "occurred": time_of(9), "resource": resource, "related": []}]
+
+
 ANSWERS = {
     "canonical": _own(lambda event: event),
     "cloudevents": _own(cloud_event),
@@ -119,12 +156,17 @@ ANSWERS = {
         _NO_COPY,
         Answer("Yes, as queued.", {"queued": [cdevent("queued", 0), cdevent("started", 60)]}),
         Answer("The specification does not say that a task ends with its pipeline, so it stays open."),
+        Answer(
+            "The outcome is failure or cancel, but some senders write timeout.",
+            {"FAILED": [cdevent("finished", 9, outcome="timeout")]},
+        ),
     ),
     "google-borg": Answers(
         Answer("It does not. A job or task is submitted again under its ID."),
         _NO_COPY,
         Answer("Yes. SUBMIT is PENDING, and only SCHEDULE gives the start."),
         Answer("No. The trace gives a task that vanished the event LOST."),
+        Answer("It does not. The trace gives no reason for KILL, and has no scheduled runs."),
     ),
     "dbt": Answers(
         Answer("`dbt retry` is a new invocation that does not name the failed one. Its success is a recovery."),
@@ -138,6 +180,19 @@ ANSWERS = {
                     dbt_line(name, 2, success=False),
                 ]
                 for name in ("MainKeyboardInterrupt", "MainEncounteredError", "CommandCompleted")
+            },
+        ),
+        Answer(
+            "It has none of its own. The warehouse's timeout is the node's error.",
+            {
+                "FAILED": [
+                    dbt_line(
+                        "NodeFinished",
+                        9,
+                        node_info={"unique_id": "slow", "node_status": "error"},
+                        run_result={"status": "error"},
+                    )
+                ]
             },
         ),
     ),
@@ -185,6 +240,13 @@ ANSWERS = {
                 ]
             },
         ),
+        Answer(
+            "As WorkflowExecutionTimedOut. A schedule that cancels an overlapping run names no cause.",
+            {
+                "FAILED": [temporal_run("a", 0, (9, "WorkflowExecutionTimedOut"))],
+                "CANCELLED": [temporal_run("a", 0, (9, "WorkflowExecutionCanceled"), cronSchedule="0 * * * *")],
+            },
+        ),
     ),
     "openlineage": Answers(
         Answer("Each try has a new run ID. Only Airflow names what it retries, and its tries are one job."),
@@ -197,6 +259,10 @@ ANSWERS = {
                 "INCONCLUSIVE in dbt": _lineage("DBT", "JOB", "MODEL"),
                 "RUNNING": _lineage("OWN", "JOB", "JOB"),
             },
+        ),
+        Answer(
+            "It has no word for one. Airflow sends FAIL, as for any other failure.",
+            {"FAILED": [lineage_event("slow", "FAIL", 9, "AIRFLOW", "DAG")]},
         ),
     ),
     "github": Answers(
@@ -222,6 +288,13 @@ ANSWERS = {
             "Yes, if its webhook is lost. The job ends with its run.",
             {"INCONCLUSIVE": [github_job(1, 1, None, 0, 1), github_run("cancelled", 0, 2)]},
         ),
+        Answer(
+            "A check may be timed_out. `timeout-minutes` gives cancelled, like a person or a newer run.",
+            {
+                "FAILED": [github_run("timed_out", 0, 9)],
+                "CANCELLED": [github_run("cancelled", 0, 360, event="schedule")],
+            },
+        ),
     ),
     "gitlab": Answers(
         Answer(
@@ -243,6 +316,10 @@ ANSWERS = {
             "Yes. A manual job can still be started, and a child pipeline runs on.",
             {"PAUSED": [gitlab_job(101, "manual", 0), gitlab_pipeline(1, "success", 0, 2)]},
         ),
+        Answer(
+            "The job fails, and its failure reason names the timeout.",
+            {"FAILED": [gitlab_job(101, "failed", 0, 0, 60, failure_reason="job_execution_timeout")]},
+        ),
     ),
     "jenkins": Answers(
         Answer(
@@ -255,6 +332,17 @@ ANSWERS = {
         Answer("No. A restarted build skips stages, and has its own times."),
         Answer("No. A build exists only once it has left the queue."),
         Answer("No. Stages are not jobs, and a triggered build has no parent."),
+        Answer(
+            "As ABORTED. Only a Pipeline's timeout step is named, as the cause ExceededTimeout.",
+            {
+                "FAILED": [
+                    jenkins_aborted("org.jenkinsci.plugins.workflow.steps.TimeoutStepExecution$ExceededTimeout")
+                ],
+                "CANCELLED": [
+                    jenkins_aborted("hudson.plugins.Unknown", ("hudson.triggers.TimerTrigger$TimerTriggerCause", ""))
+                ],
+            },
+        ),
     ),
     "kubernetes": Answers(
         Answer(
@@ -296,6 +384,21 @@ ANSWERS = {
                 ],
             },
         ),
+        Answer(
+            "Jobs, Argo and Tekton fail at their deadlines. A CronWorkflow terminates a run that it replaces.",
+            {
+                "FAILED Job": _timed_out("batch", "Job", condition("Failed", 9, "DeadlineExceeded")),
+                "FAILED Workflow": _timed_out(
+                    "argoproj.io", "Workflow", {"phase": "Failed", "message": "Step exceeded its deadline"}
+                ),
+                "FAILED PipelineRun": _timed_out(
+                    "tekton.dev",
+                    "PipelineRun",
+                    {"conditions": [{"type": "Succeeded", "status": "False", "reason": "PipelineRunTimeout"}]},
+                ),
+                "CANCELLED": _replaced_workflow(),
+            },
+        ),
     ),
     "slurm": Answers(
         Answer(
@@ -319,12 +422,24 @@ ANSWERS = {
                 "RUNNING": sacct(("4", "a", "RUNNING", 0, 1, None), ("4.0", "a", "RUNNING", 1, 1, None)),
             },
         ),
+        Answer(
+            "As the state TIMEOUT or DEADLINE. Only the steps of such a job are CANCELLED.",
+            {f"FAILED at {state}": sacct(("4", "a", state, 0, 1, 9)) for state in ("TIMEOUT", "DEADLINE")},
+        ),
     ),
     "preset:celery": Answers(
         Answer("It does not. A retried task keeps its ID."),
         _NO_COPY,
         Answer("Yes, with an ETA. Only task-started gives the start."),
         Answer("Yes. A task does not wait for those that it sends, so they stay open."),
+        Answer(
+            "The task fails with TimeLimitExceeded. One that expires in the queue is revoked, and has not run.",
+            {
+                "FAILED": [
+                    {"type": "task-failed", "uuid": "slow", "timestamp": BEGIN_S, "exception": "TimeLimitExceeded(5)"}
+                ]
+            },
+        ),
     ),
     "preset:dagster": Answers(
         Answer(
@@ -334,12 +449,20 @@ ANSWERS = {
         Answer("No. A re-execution reports only the steps that it runs."),
         Answer("Yes. Only RUN_START gives the start."),
         Answer("Yes, if its process is killed. The step ends with its run."),
+        Answer(
+            "Run monitoring marks the run as failed after dagster/max_runtime. A cancellation names no cause.",
+            {
+                "FAILED": [_dagster("a", "RUN_CANCELING", 8), _dagster("a", "RUN_FAILURE", 9)],
+                "CANCELLED": [_dagster("a", "RUN_CANCELED", 9, schedule="nightly")],
+            },
+        ),
     ),
     "preset:debezium-airflow": Answers(
         Answer("It does not. A row keeps its key, and counts its tries."),
         _NO_COPY,
         Answer("Yes. A queued row has no start."),
         Answer("Yes. A task may still run after its DAG run has failed, and its row then changes."),
+        Answer("The DAG run or the task fails, and its row does not say why.", {"FAILED": _dag_run("failed")}),
     ),
     "preset:debezium-spring-batch": Answers(
         Answer(
@@ -349,6 +472,7 @@ ANSWERS = {
         Answer("No. A restart skips the completed steps."),
         Answer("Yes, as STARTING, which has no start."),
         Answer("Yes. A partition may still run on a remote worker, so it stays open."),
+        Answer("A job has no timeout. That of a transaction fails it.", {"FAILED": [_spring(1, "FAILED", 9)]}),
     ),
     "preset:eventbridge": Answers(
         Answer(
@@ -358,11 +482,22 @@ ANSWERS = {
         Answer("No. A redriven execution keeps its ID."),
         Answer("Yes. Batch's queued states are PENDING."),
         Answer("No. The preset reads no parents."),
+        Answer(
+            "Glue has TIMEOUT, and Step Functions has TIMED_OUT. Batch fails the job.",
+            {
+                "FAILED in Glue": [_glue("jr_1", "TIMEOUT", 9)],
+                "FAILED in Step Functions": _aws(
+                    "Step Functions Execution Status Change", executionArn="slow", status="TIMED_OUT"
+                ),
+                "FAILED in Batch": _aws("Batch Job State Change", jobId="slow", status="FAILED"),
+            },
+        ),
     ),
     "preset:prefect": Answers(
         Answer("It does not. A retried run keeps its ID, and counts its runs."),
         Answer("No. A cached task reports a success at its own time."),
         Answer("Yes, as SCHEDULED. Only RUNNING gives the start."),
         Answer("Yes. A task may still run on a remote executor, so it stays open."),
+        Answer("As the state TimedOut, whose type is FAILED.", {"FAILED": _prefect("FAILED", "TimedOut")}),
     ),
 }
