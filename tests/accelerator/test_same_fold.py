@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 from random import Random
 
@@ -17,7 +18,7 @@ from finality.core.jobs.fold import Fold
 from finality.core.quorum import accelerated_state_loading
 from finality.core.quorum.replica import Replica
 from finality.core.quorum.state_topic import MARKER, Contents
-from finality.core.records import EVENT, KIND
+from finality.core.records import EVENT, KIND, Record
 from support.histories.drawn import HOME, History
 from support.histories.retried_runs import retried_history
 from support.histories.timed_runs import timed_history
@@ -73,7 +74,9 @@ def test_cancelled_runs_that_are_misses_fold_identically(fields):
         for phase in phases:
             event = {"job": f"default/s/i/run/{number}", "phase": phase, **fields}
             history.records.append(Record(0, 0, None, json.dumps(event).encode(), ((KIND, EVENT),)))
-    compare(history, Random(0))
+    accelerated, fallbacks = compare(history, Random(0))
+    assert accelerated == 1
+    assert fallbacks == 2
 
 
 @pytest.mark.parametrize("first", [round_ * 60 + part for round_ in ROUNDS for part in (0, 30)])

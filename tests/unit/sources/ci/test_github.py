@@ -48,7 +48,7 @@ def job(**fields: Any) -> Event:
         ("completed", "failure", "FAILED", "ERROR"),
         ("completed", "timed_out", "FAILED", "TIMEOUT"),
         ("completed", "startup_failure", "FAILED", "STARTUP_FAILURE"),
-        ("completed", "cancelled", "CANCELLED", "USER"),
+        ("completed", "cancelled", "CANCELLED", ""),
         ("completed", "skipped", "SKIPPED", ""),
         ("completed", "action_required", "PAUSED", "ACTION_REQUIRED"),
         ("completed", "stale", "INCONCLUSIVE", "STALE"),
@@ -184,3 +184,22 @@ def test_combined_commit_status_and_deployment_statuses_are_mapped():
     (event,) = mapped([{"id": 1, "state": "error", "deployment_url": url, "created_at": "2026-05-04T10:00:00Z"}]).events
     assert event.job == "default/github/default/deployment/9"
     assert event.phase == "FAILED"
+
+
+@pytest.mark.parametrize(
+    ("head", "branch", "labels"),
+    [
+        ("acme/shop", "trunk", {"branch": "trunk", "default_branch": "true"}),
+        ("acme/shop", "fix", {"branch": "fix"}),
+        ("other/shop", "trunk", {"branch": "other:trunk"}),
+    ],
+)
+def test_only_a_branch_of_the_repository_itself_is_its_default_branch(head, branch, labels):
+    run = {"id": 7, "status": "queued", "head_branch": branch, "head_repository": {"full_name": head}}
+    (event,) = mapped({"workflow_run": run, "repository": {"full_name": "acme/shop", "default_branch": "trunk"}}).events
+    assert event.labels == labels | {"repository": "acme/shop"}
+
+
+def test_a_check_has_the_branch_of_its_suite():
+    (event,) = mapped({"check_run": {"id": 7, "status": "queued", "check_suite": {"head_branch": "fix"}}}).events
+    assert event.labels == {"branch": "fix"}

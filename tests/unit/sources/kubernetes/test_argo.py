@@ -104,13 +104,16 @@ def test_nodes_take_the_version_of_their_workflow() -> None:
     assert {event.revision for event in of_line(FAIL_FAST).values()} == {"401"}
 
 
-@pytest.mark.parametrize("stop", ["Stop", "Terminate"])
-def test_a_workflow_that_was_stopped_is_cancelled(stop: str) -> None:
+@pytest.mark.parametrize(
+    ("stop", "actor", "reason"), [("Stop", "", "USER"), ("Terminate", "ops", "USER"), ("Terminate", "", "TERMINATED")]
+)
+def test_a_workflow_that_was_stopped_is_cancelled(stop: str, actor: str, reason: str) -> None:
     box = workflow(FAIL_FAST)
+    box["metadata"]["labels"] = {"workflows.argoproj.io/actor": actor} if actor else {}
     box["spec"]["shutdown"] = stop
     event = mapped(box).events[0]
     assert event.phase == "CANCELLED"
-    assert event.reason == "USER"
+    assert event.reason == reason
     assert event.word == "Failed"
     box["status"] |= {"phase": "Running", "finishedAt": None}
     assert mapped(box).events[0].phase == "CANCELLING"

@@ -215,7 +215,7 @@ def test_an_unknown_event_type_is_counted_and_ends_nothing() -> None:
     ("word", "attributes", "phase", "reason"),
     [
         ("WorkflowExecutionTimedOut", {}, "FAILED", "TIMEOUT"),
-        ("WorkflowExecutionCanceled", {}, "CANCELLED", "USER"),
+        ("WorkflowExecutionCanceled", {}, "CANCELLED", ""),
         ("WorkflowExecutionTerminated", {}, "CANCELLED", "TERMINATED"),
         ("WorkflowExecutionPaused", {}, "PAUSED", "USER"),
         ("WorkflowExecutionFailed", {"newExecutionRunId": "r2"}, "FAILED", "ERROR"),

@@ -126,7 +126,7 @@ FAILED = {"message": "table is locked", "applicationFailureInfo": {"type": "wrap
 CRON: dict[str, tuple[dict[str, Any], str, str]] = {
     "failed": ({"failure": FAILED}, "FAILED", "ERROR"),
     "timed out": ({"failure": {"timeoutFailureInfo": {}}}, "FAILED", "TIMEOUT"),
-    "cancelled": ({"failure": {"canceledFailureInfo": {}}}, "CANCELLED", "USER"),
+    "cancelled": ({"failure": {"canceledFailureInfo": {}}}, "CANCELLED", ""),
     "completed": ({"lastCompletionResult": {"payloads": []}}, "SUCCEEDED", ""),
 }
 
