@@ -42,7 +42,7 @@ def test_values_do_not_depend_on_the_order_or_repetition_of_events():
         rules = compile_contract(json.dumps(contract(rng, "c", 0.5)).encode())
         events = [decode_event(json.dumps(event(rng, 1, 10**15, 0.3)).encode()) for _ in range(8)]
         for order in (events, rng.sample(events * 2, 16)):
-            job = Job(events[0].job, rules)
+            job = Job(events[0].job, rules, is_v4=True)
             for one in order:
                 job.merge(one, int(one.at or NO_TIME), version=FOLD_VERSION)
             found.append((export_job(job), job.more().metrics))
