@@ -81,7 +81,7 @@ def test_cancelled_runs_that_are_misses_fold_identically(fields):
 
 @pytest.mark.parametrize("first", [round_ * 60 + part for round_ in ROUNDS for part in (0, 30)])
 def test_random_histories_fold_identically(first):
-    """Every other history lacks what most often moves a job to Python: the fields of a second attempt and of a limit."""
+    """Every other history lacks what most often moves a job to Python: the fields of a retry and of a limit."""
     omitted = ((), ("attempt", "start", "upto"))
     counts = [compare(plain_history(seed, omit=omitted[seed % 2]), Random(seed)) for seed in range(first, first + 30)]
     accelerated, fallbacks = map(sum, zip(*counts, strict=True))
