@@ -357,17 +357,30 @@ class Folding:
         while self._heap and self._heap[0][0] <= log_time:
             due, key, kind = heapq.heappop(self._heap)
             what = TIMERS[kind]
+            if not self._is_running(due, key, what):
+                continue
             if what == "cascade":
-                if self.cascades.get(key) == due:
-                    self.life.cascade(key)
+                self.life.cascade(key)
             elif what == "attempt":
-                if key in self.watches and self.watches[key][1] == due:
-                    self._attempt_due(key)
-            elif key in self.open_jobs and self.open_jobs[key].timers[what] == due:
+                self._attempt_due(key)
+            else:
                 self.life.due(self.open_jobs[key], what)
         if self.fold_version >= 3:
             for job in self.ageing.advanced():
                 self.life.close(job, STALE)
+
+    def _is_running(self, due: int, key: str, what: str) -> bool:
+        """Whether a timer in the heap has been neither stopped nor set to another time."""
+        if what == "cascade":
+            return self.cascades.get(key) == due
+        if what == "attempt":
+            return key in self.watches and self.watches[key][1] == due
+        return key in self.open_jobs and self.open_jobs[key].timers[what] == due
+
+    def _drop_stopped_timers(self) -> None:
+        """Keep the heap small. Otherwise every finished job would stay in it until its deadline."""
+        self._heap = [(due, key, kind) for due, key, kind in self._heap if self._is_running(due, key, TIMERS[kind])]
+        heapq.heapify(self._heap)
 
     def _attempt_due(self, key: str) -> None:
         if key in self.open_jobs:
@@ -430,6 +443,7 @@ class Folding:
                 self._total.change(before.get(key), self.digested.get(key))
                 changes.setdefault(key, self.digested.get(key))  # A job that has finished is there already.
         self.changes = changes
+        self._drop_stopped_timers()
         return self._total.digest()
 
     def items(self) -> Iterator[bytes]:
