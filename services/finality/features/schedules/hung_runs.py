@@ -63,7 +63,7 @@ class HungRuns:
     def check(self, contracts: Iterable[Contract]) -> Iterator[None]:
         """Send the limits that pass soon. This yields after each contract."""
         soon_ns = self._clock.wall_ns() + _LEAD_NS
-        still_open = set()
+        still_open: set[str] = set()
         for contract in (one for one in contracts if one.implies_time_limit):
             query = RunQuery(contract.tenant, _MAX_RUNS, contract=contract.name, outcomes=("",), newest_first=True)
             runs = [row.run for row in self._jobs.runs(query._replace(until=soon_ns - NS_PER_DAY))]
