@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
+from finality.index.counting_rules import counts_as_release
 from finality.index.database import Database, sql_list
 from finality.index.missed_slots import MissedSlots, jobs_in_silence, jobs_near, rolling_schedule, span_of
 from finality.index.past_entries import period_time
@@ -25,7 +26,7 @@ from finality.index.timeline.adapter.executions import ContractOf, execution_of,
 from finality.index.timeline.intervals import DerivedSlot, derive_slot
 from finality.index.timeline.records import Execution
 from finality.index.timeline.slots import late_run_of
-from finality.index.timeline.verdicts import Verdict, judge, judge_rerun, judge_slot, judge_void_slot
+from finality.index.timeline.verdicts import Verdict, is_disproved_by, judge, judge_rerun, judge_slot, judge_void_slot
 from finality.index.verdict_table import COLUMNS, decode_verdict
 
 _WRITTEN = list(COLUMNS)[:-2]
@@ -145,7 +146,10 @@ class _Judging:
                 verdicts[job, number] = replace(judge(own), moved_slot=moved_slot)
                 late = None if moved_slot else late_run_of(run for run in runs.values() if not run.request)
                 for row in [row for row, run in runs.items() if run is late]:
-                    verdicts[job, number], verdicts[row] = judge_slot(own, runs[row])
+                    if is_disproved_by(own, runs[row]) and not counts_as_release(self._base):
+                        verdicts[job, number] = judge_void_slot(own, runs[row])
+                    else:
+                        verdicts[job, number], verdicts[row] = judge_slot(own, runs[row])
                 if late is None and cause is not None:
                     verdicts[job, number] = judge_void_slot(own, cause)
                 if shift := (moved_slot or own.slot) - (stored[job, number].moved_slot or own.slot):

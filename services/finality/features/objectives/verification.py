@@ -31,7 +31,7 @@ from finality.features.series.records import EXCUSES
 from finality.features.series.settings_lookup import had_begun
 from finality.formats.text_files import decode_file
 from finality.index.contract_version_cache import SplitLabels
-from finality.index.counting_rules import use_rules_of_release_1_2
+from finality.index.counting_rules import EARLIER_RELEASES, use_rules_of_release
 from finality.index.read_index import IndexReader
 from finality.index.report_queries import PeriodJobs, Place
 from finality.index.runs import StoredRun
@@ -123,11 +123,8 @@ def verify_report(
 ) -> ReportCheck:
     """Verify a report. Raises the errors of `index_up_to`, and `Failed` if the log has lost runs that it counts."""
     check = partial(_check, report, site, notes, notices, now, progress)
-    found = check(is_release_1_2=False)
-    if found.ok:
-        return found
-    released = check(is_release_1_2=True)
-    return released if released.ok else found
+    found = check("")
+    return found if found.ok else next((one for one in map(check, EARLIER_RELEASES) if one.ok), found)
 
 
 def _check(
@@ -137,7 +134,7 @@ def _check(
     notices: dict[str, Notice],
     now: int,
     progress: Callable[[int], None],
-    is_release_1_2: bool,
+    release: str,
 ) -> ReportCheck:
     span = period_of(moment_of(report.since, now), moment_of(report.until, now), now)
     contracts = contract_history(site, report.last_command)
@@ -145,7 +142,7 @@ def _check(
     stated_loss = moment_of(report.complete_since, now) if report.complete_since else 0
     aliases = Aliases({(one.tenant, one.name): one.series for one in report.aliases})
     with (
-        index_up_to(site, report.positions, progress, aliases, is_release_1_2) as index,
+        index_up_to(site, report.positions, progress, aliases, release) as index,
         index.snapshot(_MAX_S) as base,
     ):
         jobs = PeriodJobs(base, span, inputs.now)
@@ -234,7 +231,7 @@ def index_up_to(
     positions: Sequence[LogPosition],
     progress: Callable[[int], None],
     aliases: Aliases = NO_ALIASES,
-    is_release_1_2: bool = False,
+    release: str = "",
 ) -> Iterator[IndexReader]:
     """Provide a temporary index of the log up to these positions. `progress` gets the number of indexed entries.
 
@@ -245,8 +242,8 @@ def index_up_to(
     with tempfile.TemporaryDirectory(prefix="finality-report-") as folder:
         path = Path(folder) / "index.sqlite"
         base = open_tables(path, "report")
-        if is_release_1_2:
-            use_rules_of_release_1_2(base)
+        if release:
+            use_rules_of_release(base, release)
         with closing(IndexWriter(base, SplitLabels(site))) as writer:
             writer.set_aliases(aliases)
             for position in positions:

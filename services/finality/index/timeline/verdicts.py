@@ -16,7 +16,8 @@ class Verdict(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
     A missed slot and its late run are each other's `partner` and have the same category. Exactly one job of a run has
     `is_counted`, and lists show that one. An interval's placeholder stands for `moved_slot` if a late report has moved
-    its interval. It `is_void` if its partner has left it no interval to stand for, and is then no miss.
+    its interval. A placeholder `is_void`, and no miss, if its partner has left it no interval to stand for, or has
+    started in time and is still open.
     """
 
     execution: Execution
@@ -108,8 +109,15 @@ def judge_slot(slot: Execution, late: Execution) -> tuple[Verdict, Verdict]:
     )
 
 
+def is_disproved_by(slot: Execution, late: Execution) -> bool:
+    """Whether a run that has no result yet has shown that it started in time for a slot that was reported as missed."""
+    assert slot.empty_slot is not None
+    is_punctual = late.is_start_reported and late.is_punctual_for(slot.empty_slot)
+    return is_punctual and judge(late).category == "open" and judge(slot).category == "missed"
+
+
 def judge_void_slot(slot: Execution, run: Execution) -> Verdict:
-    """Judge the slot of an interval that was not missed after all, although the run does not belong to it."""
+    """Judge a slot that was not missed after all. The run that shows this counts by itself."""
     return Verdict(slot, judge(run).category, False, run.job, is_void=True)
 
 
