@@ -18,7 +18,7 @@ from heapq import heappop, heappush
 from typing import Any
 
 from finality.calendar.days_off import NEVER
-from finality.clock import NS_PER_HOUR, NS_PER_MINUTE, NS_PER_MS
+from finality.clock import NS_PER_DAY, NS_PER_HOUR, NS_PER_MINUTE, NS_PER_MS
 from finality.core.contracts.contract import Contract
 from finality.core.errors import IntegrityFault
 from finality.core.interfaces import Clock
@@ -47,6 +47,7 @@ from finality.site.open_site import OpenSite
 # While the contracts stay the same, their stored checkpoints are compared with them this often.
 _REVIEW_NS = 5 * NS_PER_MINUTE
 _CHANGE_WAIT_NS = NS_PER_MINUTE // 2  # A command that changes nothing may never reach `watch`.
+_REMOVAL_LEEWAY_NS = NS_PER_MINUTE  # A removal withdraws a slot that a running validator was just about to report.
 
 
 class ScheduleChecker:
@@ -208,12 +209,17 @@ class ScheduleChecker:
 
     def _update(self, contracts: list[Contract], notes: dict[str, Decided], now_ns: int) -> None:
         applied = {timetable_id(contract.tenant, contract.name): contract for contract in contracts}
-        self._schedules = {ident: schedule for ident, schedule in self._schedules.items() if ident in applied}
+        removed = self._removed_places(notes, now_ns)
+        self._schedules = {ident: one for ident, one in self._schedules.items() if ident in applied or ident in removed}
         self._dropped = set()
         for ident, contract in applied.items():
             if contract.expect is not None or ident in self._schedules or ident in notes:
                 with self._guard(ident):
-                    self._follow(ident, contract, notes.get(ident), now_ns)
+                    self._report_fault(ident, contract)
+                    self._follow(ident, (contract.tenant, contract.name), notes.get(ident), now_ns)
+        for ident, place in removed.items():
+            with self._guard(ident):
+                self._follow(ident, place, notes.get(ident), now_ns)
         if not self._schedules:
             self.close()
         elif self._runs is None:
@@ -222,19 +228,32 @@ class ScheduleChecker:
                 self._current_from = 0  # These are the site's first schedules, and no run waits for them.
         self._select_former()
 
-    def _follow(self, ident: str, contract: Contract, note: Decided | None, now_ns: int) -> None:
+    def _removed_places(self, notes: dict[str, Decided], now_ns: int) -> dict[str, Place]:
+        """Return the removed contracts that may have undecided slots, by checkpoint ID.
+
+        A schedule starts only before the input is opened, because a reader of earlier input has only applied contracts.
+        """
+        found = {}
+        for place, removed_ns in self._shared.versions.removals().items():
+            ident = timetable_id(*place)
+            may_start = self._runs is None and (ident in notes or now_ns - removed_ns < NS_PER_DAY)
+            if may_start or ident in self._schedules:
+                found[ident] = place
+        return found
+
+    def _follow(self, ident: str, place: Place, note: Decided | None, now_ns: int) -> None:
         """Bring a schedule to the newest version of its contract, and request the input that it has not seen."""
-        self._report_fault(ident, contract)
-        place = (contract.tenant, contract.name)
         versions = self._shared.versions.of(place)
         schedule = self._schedules.pop(ident, None)
         is_new_version = schedule is None or schedule.periods.latest is not versions[-1]
+        is_just_removed = False
         if schedule is None or schedule.periods.latest not in versions:
             schedule = self._start(place, note, now_ns)
         elif is_new_version:
             self._edit(schedule)
             schedule.forget_series()
-        if not schedule.periods.open():
+            is_just_removed = schedule.periods.latest.contract is None
+        if not (schedule.periods.open() or is_just_removed):  # The checkpoint must record what a removal has withdrawn.
             return
         self._schedules[ident] = schedule
         self._retired.discard(ident)
@@ -263,7 +282,7 @@ class ScheduleChecker:
         added = versions[versions.index(schedule.periods.latest) + 1 :]
         since = min(added[0].since, schedule.periods.unsettled_since())
         for version in added:
-            schedule.periods.add(version)
+            schedule.periods.add(version, _REMOVAL_LEEWAY_NS)
         schedule.is_changed = True
         self._recent.request(schedule.place, since - NS_PER_MINUTE)
 
@@ -418,6 +437,8 @@ class ScheduleChecker:
             schedule = self._schedules[ident]
             TIMETABLES.put(self._shared.notes.notes, ident, schedule.note(gap), self._clock.wall_ns())
             schedule.mark_noted()
+            if schedule.periods.latest.contract is None and not schedule.periods.open():
+                del self._schedules[ident]
         self._unsaved.clear()
 
 

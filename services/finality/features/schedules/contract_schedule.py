@@ -11,6 +11,7 @@ from typing import Any
 from finality.calendar.days_off import NEVER
 from finality.clock import NS_PER_HOUR, NS_PER_MS
 from finality.core.contracts.contract import Contract
+from finality.core.contracts.schedule_fields import NO_ACTION_METRIC
 from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.errors import Retry, UsageError
 from finality.core.interfaces import Clock
@@ -94,6 +95,7 @@ class ContractSchedule:
         self._recount_until = 0
         self._aliases = NO_ALIASES
         self._started = now_ns
+        self._removed_selectors: SelectorIndex | None = None
         self._unscheduled: tuple[StartedRun, ...] = ()  # the latest runs that can fill no slot
         self._taken: dict[
             Timetable, tuple[Period, dict[str, StartedRun]]
@@ -264,7 +266,13 @@ class ContractSchedule:
 
     @property
     def _selectors(self) -> SelectorIndex:
-        return self._shared.versions.current[self.place[0]]
+        """The tenant's contracts, including this one even if it was removed."""
+        versions = self._shared.versions
+        if self.periods.latest.contract is not None:
+            return versions.current[self.place[0]]
+        if self._removed_selectors is None:
+            self._removed_selectors = versions.selectors_with([self.contract])[self.place[0]]
+        return self._removed_selectors
 
     def _plan_recount(self, timetable: Timetable, run: StartedRun) -> None:
         """Follow the job index for a while if a run may withdraw or move a slot that is listed as missed."""
@@ -382,11 +390,14 @@ class ContractSchedule:
     def _decide(self, period: Period, complete_until: int, ticks: Completeness, blind_until: int) -> int:
         timetable = period.timetable
         interval_start = timetable.since
-        empty = [miss for miss in timetable.misses(complete_until, blind_until) if miss[0] <= period.until]
+        closed_until = min(complete_until, period.withdrawn_at)
+        empty = [miss for miss in timetable.misses(closed_until, blind_until) if miss[0] <= period.until]
         stored_runs = partial(self._stored_runs, timetable)
         series = self._shared.series
         for slot, owner in series.expected(timetable, empty, stored_runs) if series else empty:
             event = self._placeholder(timetable, slot, owner)
+            if period.is_removed:
+                event["metrics"] = event.get("metrics", {}) | {NO_ACTION_METRIC: "1"}
             if series and series.has_moved(timetable.contract, event, self._selectors):
                 continue
             if gap := gap_over(timetable, slot, ticks, stored_runs):

@@ -76,6 +76,11 @@ class ContractVersions:
         """Return a contract's versions, oldest first. Each version is the same object in every call."""
         return self._versions[place]
 
+    def removals(self) -> dict[Place, int]:
+        """Return when each contract that is not applied any more was removed."""
+        last = {place: versions[-1] for place, versions in self._versions.items() if place not in self._applied}
+        return {place: version.since for place, version in last.items() if not version.document}
+
     def selectors_at(self, time: int) -> Mapping[str, SelectorIndex]:
         """Return each tenant's selector index for the contracts that were in force at `time`."""
         if not self._times or time >= self._times[-1]:

@@ -1,7 +1,8 @@
 """Divides the life of a contract into periods with one schedule each, and gives each slot and each run to one of them.
 
 A period has the slots after its start, up to and including its end. It keeps judging them after it has ended, so an
-edit neither drops a slot that was due nor adds one to the past. Times are ns UTC.
+edit neither drops a slot that was due nor adds one to the past. A removal drops only the slots that were still open.
+Times are ns UTC.
 """
 
 from __future__ import annotations
@@ -29,13 +30,20 @@ class Period:
     timetable: Timetable
     since: int
     until: int = NEVER
-    is_removed: bool = False  # A removal has followed, which withdraws the slots that were still open.
+    withdrawn_at: int = NEVER  # A removal of the contract has withdrawn the slots that close after this time.
     former_graces: tuple[tuple[int, int], ...] = ()  # Each earlier `grace` of its first slot, and when it was replaced.
 
     @property
     def is_open(self) -> bool:
         """Whether the period may still have a slot to decide."""
-        return not self.is_removed and self.timetable.upto < self.until
+        if self.timetable.upto >= self.until:
+            return False
+        return not self.is_removed or self.timetable.wake_time() <= self.withdrawn_at
+
+    @property
+    def is_removed(self) -> bool:
+        """Whether the contract was removed after this period, even if it has been applied again since."""
+        return self.withdrawn_at != NEVER
 
     def timetable_of(self, run: StartedRun) -> Timetable:
         """Return the timetable of a run's series, limited to the slots of this period."""
@@ -91,8 +99,11 @@ class Periods:
         """The periods that may still have a slot to decide."""
         return [period for period in self.all if period.is_open]
 
-    def add(self, version: Version) -> None:
-        """Add the contract's next version, which may be a removal. A changed schedule starts a new period."""
+    def add(self, version: Version, leeway_ns: int = 0) -> None:
+        """Add the contract's next version. A changed schedule starts a new period.
+
+        A removal withdraws the undecided slots, except those that had closed `leeway_ns` before it.
+        """
         contract = version.contract
         last = self.all[-1] if self.all and self.all[-1].until == NEVER else None
         self._versions.append(version)
@@ -105,7 +116,7 @@ class Periods:
             last.until = version.since
         if contract is None:
             for period in self.all:
-                period.is_removed = True
+                period.withdrawn_at = min(period.withdrawn_at, version.since - leeway_ns)
         elif contract.expect is not None and not fault_of(contract.expect)[0]:
             timetable = _following(contract, version.since, last)
             self.all.append(Period(timetable, version.since, former_graces=_former_graces(last, timetable)))
@@ -134,13 +145,12 @@ class Periods:
         return timetable.upto + timetable.grace if timetable.schedule.is_rolling else NEVER
 
     def former_selection(self) -> Contract | None:
-        """Return a replaced contract version that still has undecided slots and selects other runs than the newest, or
-        None.
-        """
+        """Return a version with undecided slots that was removed or selects other runs than the newest, or None."""
         newest = self.latest.contract
         for period in self.open():
             contract = period.timetable.contract
-            if newest is not None and period.until != NEVER and _selection(contract) != _selection(newest):
+            is_replaced = newest is not None and period.until != NEVER and _selection(contract) != _selection(newest)
+            if is_replaced or period.is_removed:
                 return contract
         return None
 

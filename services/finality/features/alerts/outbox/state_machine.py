@@ -223,10 +223,11 @@ class Outbox:
     def close_contracts(self, until: Mapping[tuple[str, str], int], reason: str, now_ms: int) -> None:
         """Close contracts' misses and their BUDGET, PROBE and AT_RISK alerts.
 
-        `until` maps each (tenant, contract) to a cutoff time. Problems that appeared later stay open.
+        `until` maps each (tenant, contract) to a cutoff time. Problems that arose later stay open.
         """
         for miss in self.misses.failing():
-            if miss.joined <= until.get((miss.tenant, miss.contract), -1):
+            appeared = min(miss.joined, miss.missed) if miss.cause in ENDINGS else miss.joined
+            if appeared <= until.get((miss.tenant, miss.contract), -1):
                 miss.dismissal = reason
                 self.end([miss], "closed", now_ms)
         self.conditions.close_contracts(until, reason, now_ms)
