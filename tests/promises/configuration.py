@@ -39,7 +39,8 @@ def write_configuration(folder, sites, url, quiet, setup=None):
     """
     setup = setup or Setup()
     text = sites + f'[sources.openlineage]\ntenant = "acme"\n[topics.allow]\nbeta = ["{TOPIC}"]\n'
-    text += f'[topics.registries.default]\nurl = "{url}/registry"\n[actions]\ncommands = ["{sys.executable}"]\n'
+    text += f'[topics.registries.default]\nurl = "{url}/registry"\n'
+    text += f'[actions]\ncommands = ["{sys.executable}", "sbatch"]\n'
     text += f'[index]\nretention_days = {setup.retention_days}\nurl = "{setup.index_url}"\n'
     text += f'[alerts]\nheartbeat_url = "{url}/heartbeat"\n' + (f'quiet = "{quiet}"\n' if quiet else "")
     text += "".join(receiver.table(url) for receiver in setup.receivers if receiver.until == inf)
@@ -55,6 +56,8 @@ def write_configuration(folder, sites, url, quiet, setup=None):
 def _action(tenant, name, url):
     program = Path(__file__).with_name("action_command.py")
     spec = {"command": {"run": [sys.executable, str(program), f"{url}/actions/{name}"]}, "rerun": name != "ticket"}
+    if name == "cleanup":  # The virtual site runs no program, and calls the last argument instead.
+        spec = {"slurm": {"submit": ["cleanup.sh", f"{url}/actions/{name}"]}}
     if name == "approved":
         spec["approval"] = {"expires": APPROVAL_EXPIRES}
     metadata = {"name": name, "tenant": tenant}

@@ -12,6 +12,7 @@ from promises.virtual.substitution import load_product
 from support.records.spark_recordings import recording
 
 NUMBERS = count(1)
+RERUN = {"on": "VIOLATED", "action": "rerun"}
 
 
 def play(teams, name, keep=lambda event: True, is_reported=True):
@@ -91,7 +92,61 @@ def without_the_wrapper_an_application_with_a_failed_query_misses(teams):
     assert outcomes(play(teams, "plain-four-writes")[0], "spark.nightly") == ["VIOLATED"]
 
 
+def without_a_launcher(event):
+    """Make an application's event that of a run which no wrapper has linked, and keep it."""
+    del event["run"]["facets"]["parent"]
+    return True
+
+
+def spark_without_the_wrapper_stays_quiet(teams):
+    teams.apply("acme", "application", selector={"series": "spark.nightly"}, compensations=[RERUN])
+    first_query = []
+
+    def is_healthy(event):
+        """Leave out the second query, which failed."""
+        if "." in event["job"]["name"] and not first_query:
+            first_query.append(event["run"]["runId"])
+        return "." not in event["job"]["name"] or event["run"]["runId"] in first_query
+
+    jobs, messages = play(teams, "plain-error", is_healthy)
+    assert [job["outcome"] for job in jobs] == ["SATISFIED", "SATISFIED"], jobs
+    assert messages == []
+
+
+def an_application_without_a_query_alerts_and_starts_no_action(teams):
+    jobs, messages = play(teams, "wrapped-missing", without_a_launcher, is_reported=False)
+    assert [(job["phase"], job["outcome"]) for job in jobs] == [("INCONCLUSIVE", "VIOLATED")], jobs
+    assert kinds(messages).count("opened") == 1, messages
+    assert "Spark reported no query" in messages[0]["data"]["jobs"][0]["text"], messages
+    assert teams.sent("rerun") == []
+
+
+def the_wrappers_success_proves_an_application_without_a_query(teams):
+    teams.apply("acme", "application", selector={"series": "spark.nightly"})
+    jobs, messages = play(teams, "wrapped-caught", lambda event: "." not in event["job"]["name"])
+    assert [job["outcome"] for job in jobs] == ["SATISFIED", "SATISFIED"], jobs
+    assert messages == []
+
+
+def a_detached_launcher_is_neither_met_nor_missed(teams):
+    teams.apply("acme", "submit", settle="30s", compensations=[RERUN, RERUN | {"on": "UNPROVEN", "action": "ticket"}])
+    now_ns = teams.site.wall_ns()
+    report = {"name": "submit", "id": "1", "start": now_ns - 10**9, "end": now_ns}
+    teams.request("acme", "script-runs", [report | {"phase": "SUCCEEDED", "reason": "DETACHED"}])
+    teams.site.wait(150)
+    (job,) = teams.request("acme", "jobs?series=submit")["jobs"]
+    assert job["phase"] == "INCONCLUSIVE", job
+    assert job["outcome"] == "UNPROVEN", job
+    assert teams.sent("acme") + teams.sent("rerun") + teams.sent("ticket") == []
+
+
 STORIES = {
+    "proof": (
+        the_wrappers_success_proves_an_application_without_a_query,
+        a_detached_launcher_is_neither_met_nor_missed,
+        spark_without_the_wrapper_stays_quiet,
+        an_application_without_a_query_alerts_and_starts_no_action,
+    ),
     "wrapped": (
         a_caught_error_sends_no_notification,
         each_crash_is_one_incident_with_its_error,

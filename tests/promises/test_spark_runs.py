@@ -9,7 +9,7 @@ import pytest
 from support.tree import ROOT
 
 
-@pytest.mark.parametrize("story", ["wrapped", "plain"])
+@pytest.mark.parametrize("story", ["wrapped", "plain", "proof"])
 def test_recorded_spark_runs_get_correct_outcomes_and_alerts(story):
     paths = os.pathsep.join(str(ROOT / name) for name in ("services", "tests"))
     done = subprocess.run(

@@ -7,6 +7,8 @@ pub const MAX_LABELS: usize = 32;
 pub const MAX_METRICS: usize = 64;
 const ENDED_RANK: i128 = 9;
 const ENDED_PLACE: i128 = 1 << 69;
+/// Python folds the endings with these reasons; see `core/jobs/doubtful_success.py`.
+const DOUBTS: [&str; 2] = ["DETACHED", "NO_QUERY"];
 const RERUN_LABEL: &str = "finality.dev/order";
 
 /// An order key, as `core/jobs/job.py` defines it.
@@ -181,6 +183,7 @@ impl<'a> Event<'a> {
             && [self.attempt, self.max_attempts].iter().all(|number| (0..=1_000_000).contains(number))
             && (self.revision_epoch == NO_TIME || (0..10i64.pow(15)).contains(&self.revision_epoch))
             && self.reason.len() <= 64
+            && !DOUBTS.contains(&self.reason)
             && self.reason.bytes().all(is_code)
             && [self.name, self.series, self.word].iter().all(|text| text.len() <= 256)
             && [self.message, self.url].iter().all(|text| text.len() <= 1_024)

@@ -79,7 +79,7 @@ impl Lineage<'_> {
         } else if label(&event.labels, "integration") == "AIRFLOW" {
             return None;
         }
-        if ends_children(kind, &event.labels) {
+        if ends_children(kind, &event.labels) || proves_application(kind, &event.labels, parent) {
             return None;
         }
         event.job = &job;
@@ -114,11 +114,12 @@ impl Lineage<'_> {
     }
 }
 
-/// Whether the record is that of a DAG run, of Dagster, of a rerun, or of Spark with an exception.
+/// Whether the record is that of a DAG run, of Dagster, of an action, of the wrapper, or of Spark with an exception.
 fn needs_python(record: &Value, facets: &Value) -> Option<bool> {
     Some(
         ["airflowDagRun", "airflowState", "spark.exception"].iter().any(|name| facets.has(name))
             || record.text_at(&["producer"])?.ends_with("/integration/dagster")
+            || record.text_at(&["producer"])? == "finality:exec"
             || facets.text_at(&["airflow", "dagRun", "run_id"])?.starts_with("finality"),
     )
 }
@@ -127,6 +128,13 @@ fn needs_python(record: &Value, facets: &Value) -> Option<bool> {
 fn ends_children(kind: &str, labels: &Pairs) -> bool {
     matches!(kind, "COMPLETE" | "FAIL" | "ABORT")
         && matches!((label(labels, "integration"), label(labels, "type")), ("SPARK", "APPLICATION") | ("DBT", "JOB"))
+}
+
+/// Whether the record completes a Spark query, which gives a second event for its application.
+fn proves_application(kind: &str, labels: &Pairs, parent: &Value) -> bool {
+    kind == "COMPLETE"
+        && matches!((label(labels, "integration"), label(labels, "type")), ("SPARK", "SQL_JOB" | "RDD_JOB"))
+        && parent.has("root")
 }
 
 fn joined(namespace: &str, name: &str) -> String {

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 
 LAUNCHER_NAMESPACE = "finality-exec"
+LAUNCHER_PRODUCER = "finality:exec"  # of the events in which the API passes the exit code on
 
 
 def launcher_uuid(run_id: str) -> str:

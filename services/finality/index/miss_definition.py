@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping
 from typing import Any
 
 from finality.core.contracts.document import BUILT_IN
-from finality.core.jobs.entry_flags import CUT_SHORT, OVERDUE
+from finality.core.jobs.entry_flags import CUT_SHORT, LAUNCH_ONLY, OVERDUE
 from finality.index.job_query import OPEN
 
 MISS_CAUSES = ("VIOLATED", "EXPIRED", "UNPROVEN")
@@ -18,6 +18,8 @@ def miss_cause(outcome: str, phase: str, contract: str, marks: Collection[str]) 
         return "EXPIRED" if OVERDUE in marks else ""
     if outcome == "CANCELLED":
         return "VIOLATED" if CUT_SHORT in marks else ""
+    if LAUNCH_ONLY in marks:
+        return ""
     if outcome == "SATISFIED" or (outcome, phase, contract) == ("VIOLATED", "SKIPPED", BUILT_IN):
         return ""
     return outcome if outcome in MISS_CAUSES else "UNPROVEN"  # A later release may add outcomes.

@@ -41,7 +41,7 @@ class Request:
     """One action request, which a test carries out as the executor would before and after a crash."""
 
     def __init__(self, target: str) -> None:
-        self.action = action_of(f"slurm: {target}")
+        self.action = action_of(f"{{rerun: true, slurm: {target}}}")
         self.order = Order("rerun", 1, ("c", "v"), "1", secrets.token_hex(16), "a/slurm/c/job/1", str(time.time_ns()))
 
     def run(self, programs: tuple[str, ...] = PROGRAMS, **flags: bool) -> Result:
@@ -52,8 +52,11 @@ class Request:
 
 def test_a_rerun_is_the_next_attempt_within_one_budget(serve, stack1, slurm: SlurmCluster, tmp_path: Path) -> None:
     actions = {
-        "repaired": {"slurm": {"submit": ["--output=/dev/null", "--wrap", "true"]}},
-        "hopeless": {"slurm": {"submit": ["--output=/dev/null", "--wrap", f"echo >> {tmp_path}/runs; exit 3"]}},
+        "repaired": {"rerun": True, "slurm": {"submit": ["--output=/dev/null", "--wrap", "true"]}},
+        "hopeless": {
+            "rerun": True,
+            "slurm": {"submit": ["--output=/dev/null", "--wrap", f"echo >> {tmp_path}/runs; exit 3"]},
+        },
     }
     site = ActingSite(stack1, tmp_path, TABLES, actions)
     site.start(serve)

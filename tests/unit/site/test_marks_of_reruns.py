@@ -121,3 +121,17 @@ def test_a_make_up_run_repairs_the_missed_job_and_fills_no_slot(tmp_path: Path) 
         if partition == 0:
             part.record(EVENT, value)
     assert (part.outcomes(missed["job"]), part.last(missed["job"])["attempts"]) == (["outcome SATISFIED"], 1)
+
+
+@pytest.mark.parametrize(
+    ("source", "records"),
+    [
+        ("openlineage", recorded("airflow.ndjson.gz", r'"run_id": "[^"]*"', '"run_id": "finality_action__ID"')),
+        ("kubernetes", lambda ident: [text.replace(ORDER_LABEL, "other") for text in kubernetes(ident)]),
+    ],
+)
+def test_other_work_that_an_action_started_gets_no_action(source, records):
+    adapter = with_rules(source_by_name(source), RuleSettings())
+    events = [event for text in records(ID) for event in adapter.map(text.encode(), ()).events]
+    assert {event.job for event in events if "finality.no_action" in event.metrics} == {event.job for event in events}
+    assert not any(event.repairs or ORDER_LABEL in event.labels for event in events)

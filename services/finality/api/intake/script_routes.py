@@ -36,7 +36,7 @@ from finality.api.intake.retries_by_hand import attempt_numbers, unknown_runs
 from finality.api.intake.routes import Accepted, body_of
 from finality.api.intake.script_outputs import output_handler
 from finality.api.intake.script_runs import RUN_ID, ScriptReport, record_of, script_key
-from finality.api.intake.spark_failure_events import application_records, has_failed_application, query_ending
+from finality.api.intake.spark_ending_events import application_records, ends_application, query_ending
 from finality.core.error_excerpt import end_with_error
 from finality.core.error_line import without_colours
 from finality.core.errors import DependencyError, Rejected
@@ -118,9 +118,10 @@ def script_routes(
                 unknown = await sync_to_thread(unknown_runs, tenant, reports, index)
                 attempts = await sync_to_thread(attempt_numbers, tenant, reports, index)
             records = [record_of(tenant, one, attempt=number) for one, number in zip(reports, attempts, strict=True)]
-        failed = list(filter(has_failed_application, reports))
+        ended = list(filter(ends_application, reports))
+        failed = [one for one in ended if one.phase != "SUCCEEDED"]
         await admission.send("canonical", [*records, *(query_ending(tenant, one) for one in failed)], sender)
-        await admission.send("openlineage", [row for one in failed for row in application_records(tenant, one)], sender)
+        await admission.send("openlineage", [row for one in ended for row in application_records(tenant, one)], sender)
         return ReportsAccepted(len(records), outputs is not None, unknown)
 
     intake = _Intake(admission, runs, scrub, outputs, contracts)

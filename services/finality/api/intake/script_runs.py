@@ -8,6 +8,7 @@ from typing import Annotated, Literal
 import msgspec
 
 from finality.api.intake.request_to_records import Sent, series_of
+from finality.core.contracts.schedule_fields import NO_ACTION_METRIC
 from finality.core.errors import Rejected, UsageError
 from finality.core.event import DELAYED, ORDER_LABEL, PING, UNREADABLE, Event, check_event, encode_event
 from finality.core.job_key import job_key
@@ -26,6 +27,7 @@ class ScriptReport(msgspec.Struct):
     """The start or the end of one run. start, end: nanoseconds since the Unix epoch, or 0 if unknown. message: the end
     of the output. metrics: decimal numbers as text. unreadable: the metrics whose last value was no number.
     order: the action request of which this run is the rerun. labels: the script's own.
+    is_from_action: an action started this run, which is no rerun.
     has_application: the run has launched a Spark application that is linked to it.
     is_retry: this is a further attempt of the run with this ID. will_retry: the wrapper will repeat this failed
     attempt. earlier_tries: how often the same call of the wrapper has run the command before. first_try: when it first
@@ -48,6 +50,7 @@ class ScriptReport(msgspec.Struct):
     will_retry: bool = False
     earlier_tries: Annotated[int, msgspec.Meta(ge=0, lt=MAX_ATTEMPTS)] = 0
     first_try: _Time = 0
+    is_from_action: bool = False
 
     @property
     def is_by_hand(self) -> bool:
@@ -77,6 +80,7 @@ def record_of(tenant: str, report: ScriptReport, is_ping: bool = False, attempt:
         ORDER_LABEL: report.order,
         DELAYED: "true" * is_delayed,
     }
+    own_metrics = {NO_ACTION_METRIC: "1"} if report.is_from_action else {}
     try:
         event = Event(
             at=end or start,
@@ -86,7 +90,7 @@ def record_of(tenant: str, report: ScriptReport, is_ping: bool = False, attempt:
             job=script_key(tenant, report),
             labels={name: value for name, value in labels.items() if value},
             message="" if report.phase == "SUCCEEDED" else report.message,
-            metrics=report.metrics | dict.fromkeys(report.unreadable, UNREADABLE),
+            metrics=report.metrics | dict.fromkeys(report.unreadable, UNREADABLE) | own_metrics,
             name=report.name,
             phase="RETRYING" if is_retrying else report.phase,
             precision="ns",

@@ -13,7 +13,7 @@ from msgspec import Meta
 # The validator reports in this metric when a run must be finished, in seconds since 1970. 0 means that no time applies.
 FINISH_METRIC = "finality.finish_by"
 TIME_LIMIT_METRIC = "finality.time_limit"  # the seconds after its creation at which the validator finds a run overdue
-NO_ACTION_METRIC = "finality.no_action"  # The validator marks with it a missed slot that must start no action.
+NO_ACTION_METRIC = "finality.no_action"  # A job with this metric starts no action.
 FILLS_SLOT = "finality.fills_slot"  # The validator sets this condition to false to take a slot back.
 
 Lines = Annotated[

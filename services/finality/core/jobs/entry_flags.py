@@ -10,6 +10,7 @@ from finality.core.event import DELAYED
 
 OVERDUE = "OVERDUE"  # The run is open beyond `latency`, or RUNNING beyond `runTime`.
 CUT_SHORT = "CUT_SHORT"  # The run was cancelled although it was a scheduled run or had exceeded a time limit.
+LAUNCH_ONLY = "LAUNCH_ONLY"  # The run only started work whose result it cannot know, so it is neither met nor missed.
 HISTORY = "HISTORY"  # The sender marked the run as imported.
 GAP_IN_REPORTS = "GAP_IN_REPORTS"  # The run was open during an outage, so its ending may have been lost.
 

@@ -38,7 +38,7 @@ spec:
             operator_triggered: upstream
             "*": manual
         # A DAG run that Finality started carries the ID of its request.
-        finality_order: {cel: "record.after.run_id.startsWith('finality__') ? record.after.run_id : null"}
+        finality_order: {cel: "record.after.run_id.startsWith('finality_') ? record.after.run_id : null"}
     - where: {source.table: task_instance}
       kind: task
       id:

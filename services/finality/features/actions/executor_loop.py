@@ -40,6 +40,7 @@ from finality.features.actions.known_actions import KnownAction, KnownActions
 from finality.features.actions.rate_limits import Limits
 from finality.features.actions.request_history import Approval, Done, State
 from finality.features.actions.request_store import ExecutorState
+from finality.features.actions.same_work import is_rerun, work_names
 from finality.features.actions.still_needed_check import WAITING, NeedCheck, Question
 from finality.features.actions.targets import Result, may_repeat
 from finality.runtime.failed_items import SetAside, report_item
@@ -87,7 +88,7 @@ class _Task:
         self.is_ours = False
         self.approval: Approval | None = None
         self.running: Future[Result] | None = None
-        self.renewed_ns = int(order.time)  # since when the fold waits, in UTC
+        self.renewed_ns = 0  # when it was last renewed, in UTC
 
     @property
     def since(self) -> int:
@@ -233,11 +234,9 @@ class Executor:
         return len(records)
 
     def _starts_no_rerun(self, order: Order) -> bool:
-        """Whether a compensation requested an action with `rerun: false`, so that its job would wait for a rerun in
-        vain.
-        """
+        """Whether a compensation requested an action that starts no rerun, so that its job would wait in vain."""
         action = self._actions.get((order.tenant, order.action))
-        return action is not None and not action.spec.rerun and not order.requested_by
+        return action is not None and not order.requested_by and not is_rerun(action.spec, order)
 
     def _predates_restore(self, order: Order) -> bool:
         return order.time.isdecimal() and int(order.time) < self._restored_at
@@ -313,7 +312,7 @@ class Executor:
         if task.question is None or wall_ms - task.question.asked > _CHECK_VALID_MS:
             if not self._limits.admit(action, now):
                 return False
-            task.question = Question(task.order, action.spec.rerun, wall_ms)
+            task.question = Question(task.order, is_rerun(action.spec, task.order), wall_ms)
         reason = "" if task.is_again else self._need.reason(task.question)
         if reason == WAITING:  # The query is kept, so that waiting does not use up the rate limits.
             task.has_waited = True
@@ -428,7 +427,8 @@ class Executor:
             if task.running is not None
             and not task.order.requested_by
             and self._actions[task.order.tenant, task.order.action].spec.runs_work
-            and now_ns - task.renewed_ns >= max(int(task.order.expires_after) // 3, _SHORTEST_RENEWAL_NS)
+            and now_ns - (task.renewed_ns or int(task.order.time))
+            >= max(int(task.order.expires_after) // 3, _SHORTEST_RENEWAL_NS)
         ]
         if jobs := {task.order.id + STILL_RUNNING: task.order.job for task in due}:
             self._answers.tell(dict.fromkeys(jobs, True), jobs)
@@ -476,5 +476,8 @@ class Executor:
 def _known(actions: Mapping[tuple[str, str], Action]) -> KnownActions:
     tenants: dict[str, dict[str, KnownAction]] = {}
     for (tenant, name), action in actions.items():
-        tenants.setdefault(tenant, {})[name] = KnownAction(action.approval_ns // 10**9, action.spec.rerun)
+        names = work_names(action.spec) if action.spec.rerun is None else None
+        is_fixed = names is not None and not any("${" in text for text in names)
+        known = KnownAction(action.approval_ns // 10**9, action.spec.rerun is not False, names if is_fixed else None)
+        tenants.setdefault(tenant, {})[name] = known
     return KnownActions(tenants)

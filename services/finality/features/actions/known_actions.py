@@ -26,11 +26,13 @@ LOADED = "loaded"  # the ID of the only note
 class KnownAction(msgspec.Struct, frozen=True, omit_defaults=True):
     """A loaded action.
 
-    `approval_s` is how long a request waits for approval, or 0 if it needs none. `rerun` is whether it starts a rerun.
+    `approval_s` is how long a request waits for approval, or 0 if it needs none. `rerun` is whether it can start a
+    rerun. If `work_names` is set, it does so only for the runs that have one of these names; see `same_work`.
     """
 
     approval_s: int = 0
     rerun: bool = True
+    work_names: list[str] | None = None
 
 
 class KnownActions(msgspec.Struct, frozen=True):

@@ -54,7 +54,7 @@ def actions_of(context: Context) -> dict[tuple[str, str], Action]:
     if not folder.is_dir():
         raise ResourceUnavailable(f"the action folder {folder} does not exist; create it, or set actions.folder")
     Route(ca_file=context.actions.ca_file).checked("actions")
-    return read_actions(folder, lambda line: SERVICE_LOG.event("rerun_unstated", line, "warning"))
+    return read_actions(folder)
 
 
 def _read_other_sites(site: OpenSite, notes: Notes) -> None:

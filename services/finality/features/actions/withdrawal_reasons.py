@@ -6,6 +6,7 @@ therefore withdrawn.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable
 from itertools import pairwise
 
@@ -67,6 +68,8 @@ def reason_to_withdraw(jobs: IndexReader, question: Question, sent: Callable[[],
         return "the job has its outcome and no longer waits for it"
     if run.succession and run.succession.has_successor and not order.requested_by:
         return "its own system has retried or continued the job under a new ID"
+    if not order.requested_by and _was_submitted_by_action(run, sent):
+        return "an action started this job, so it has no budget of its own"
     if later := later_run(jobs, order):
         return f"the failure was reported late and {later} has run since"
     if not order.requested_by and (missed := _slot_acted_on(jobs, run, order.action, sent)):
@@ -97,6 +100,20 @@ def later_run(jobs: IndexReader, order: Order) -> str:
         if is_alike and is_later and other.job.rpartition("/")[0] == run.job.rpartition("/")[0]:
             return other.job
     return ""
+
+
+def _was_submitted_by_action(run: StoredRun, sent: Callable[[], Iterable[Done]]) -> bool:
+    """Whether a Slurm job has the ID that sbatch printed for an earlier request.
+
+    A job that is no rerun keeps its own name, and accounting stores its comment only if configured to.
+    """
+    key = parse_job_key(run.job)
+    if key.source != "slurm" or not (ident := re.match(r"[0-9]+", key.id)):
+        return False
+    printed = re.compile(rf"^{ident[0]}(;\S+)?$", re.MULTILINE)
+    own = [done for done in sent() if done.job.startswith(f"{key.tenant}/") and done.job != run.job]
+    recent = [done for done in own if done.begun - _SKEW_MS <= run.appeared // 10**6]
+    return any("--comment=finality:" in done.request and printed.search(done.answer) for done in recent)
 
 
 def _has_lost_rerun(run: StoredRun, order: Order, sent: Callable[[], Iterable[Done]]) -> bool:

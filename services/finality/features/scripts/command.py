@@ -62,6 +62,7 @@ def execute(arguments: Arguments) -> int:
         run.retry(arguments.retry)
     if spark.warning:
         _warn(spark.warning)
+        run.is_detached = True
     # The ID of a linked application follows from the run's, so only the first attempt can have one.
     run.has_application = bool(spark.variables) and run.is_reported and not arguments.retry
     child = Child()

@@ -65,13 +65,15 @@ class ReportedRun:
 
     Empty arguments default to FINALITY_URL, FINALITY_TOKEN and FINALITY_TENANT. `warn` receives one line for each
     problem. Only an invalid name or label raises an exception, `UsageError`. Set `has_application` if the run launches
-    a Spark application that is linked to it. Set `output` before `end` to send the run's output after its report.
+    a Spark application that is linked to it. Set `is_detached` if its success says nothing about the work that it
+    launches. Set `output` before `end` to send the run's output after its report.
     """
 
     def __init__(self, name: str, warn: Callable[[str], None], tenant: str = "", url: str = "", token: str = ""):
         self.name = check_name(name)
         self.id = os.urandom(8).hex()
         self.has_application = False
+        self.is_detached = False
         self.output: list[CapturedText] = []
         self._warn = warn
         self._url = (url or os.environ.get("FINALITY_URL", "")).strip()
@@ -79,7 +81,8 @@ class ReportedRun:
         self._tenant = tenant or os.environ.get("FINALITY_TENANT", "").strip()
         # A wrapped cleanup that an action starts has another name, so it cannot count as the rerun.
         is_rerun = os.environ.get("FINALITY_RERUN_OF") == self.name
-        self._rerun: dict[str, Any] = {"order": os.environ.get("FINALITY_ORDER", "")} if is_rerun else {}
+        order = os.environ.get("FINALITY_ORDER", "")
+        self._rerun: dict[str, Any] = {"order": order} if is_rerun else {"is_from_action": True} if order else {}
         self._metrics: dict[str, str] = {}
         self._labels: dict[str, str] = {}
         self._start = time.time_ns()
@@ -113,6 +116,7 @@ class ReportedRun:
         """
         run = ReportedRun(self.name, self._warn, self._tenant, self._url, self._token)
         run.id = self.id
+        run.is_detached = self.is_detached
         run._rerun = self._rerun
         run._labels = self._labels
         run._tries = {
@@ -163,6 +167,8 @@ class ReportedRun:
         metrics = {name: "" if secrets.is_secret(value) else value for name, value in own.items()}
         metrics |= {name: _decimal(value) for name, value in measured.items()}
         text = end_with_error(secrets.mask(without_colours(message)).strip(), MAX_TAIL)
+        if self.is_detached and phase == "SUCCEEDED":
+            reason = "DETACHED"
         ending = {"phase": phase, "reason": reason, "message": text, "end": self._start + elapsed}
         ending["metrics"] = {name: value for name, value in metrics.items() if value}
         ending["unreadable"] = [name for name, value in metrics.items() if not value]

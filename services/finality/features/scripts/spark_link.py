@@ -28,7 +28,8 @@ class SparkLink(NamedTuple):
     """The result of linking a Spark application to a run.
 
     `variables` are added to the environment, and are empty if the application is not linked. `has_errors_in_output`
-    means that the driver writes its errors to standard output, as Spark does for Python.
+    means that the driver writes its errors to standard output, as Spark does for Python. There is a `warning` if the
+    exit code 0 proves nothing.
     """
 
     variables: Mapping[str, str] = {}
@@ -61,7 +62,7 @@ def _mode_warning(settings: Mapping[str, str]) -> str:
     master = settings.get("spark.master", "local")
     if settings.get("spark.submit.deployMode") != "cluster" and master != "yarn-cluster":
         return ""
-    consequence = "so this run can succeed although the application fails"
+    consequence = "so Finality cannot tell whether the application succeeds"
     if master.startswith("yarn"):
         if settings.get(_YARN_WAITS, "true").lower() == "true":
             return ""

@@ -1,7 +1,7 @@
 """Finds the action request that started a rerun, and creates the event that repairs the original job.
 
 docs/monitor/RERUNS.md lists the marker that each target system puts on its reruns. All markers become the label
-`finality.dev/order`.
+`finality.dev/order`. Other work that an action started is recognized by its name, and gets no action of its own.
 
 Slurm's marker is read from `JobName` and not from a comment, because accounting stores comments only if configured to.
 Airflow's is `dagRun.run_id` in the facet `airflowDagRun` or `airflow`. dbt's is in `info.extra` of a log line, in
@@ -16,6 +16,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from finality.core.contracts.schedule_fields import NO_ACTION_METRIC
 from finality.core.event import ORDER_LABEL, Event
 from finality.sources.base import Mapped
 from finality.sources.reading.payload import text_at
@@ -24,14 +25,23 @@ _TAG = "finality_order"  # The OpenLineage client derives the key of a tag from 
 MARK_PREFIX = "finality-"
 MARK_LABELS = (ORDER_LABEL, _TAG)
 _MARK = re.compile(r"finality(?:-|__)([0-9a-f]{32})")
+_ACTION_RUN = re.compile(r"finality_action__[0-9a-f]{32}")
 _REQUEST = re.compile(r"[0-9a-f]{32}")
 
 
 def airflow_mark(facets: dict[str, Any]) -> str:
     """The request ID in the run ID of the DAG run that an OpenLineage event belongs to, or ""."""
-    return _request(
-        text_at(facets, "airflowDagRun", "dagRun", "run_id") or text_at(facets, "airflow", "dagRun", "run_id")
-    )
+    return _request(_dag_run_id(facets))
+
+
+def is_airflow_action(facets: dict[str, Any]) -> bool:
+    """Whether an OpenLineage event belongs to a DAG run that an action triggered, and that is no rerun."""
+    return bool(_ACTION_RUN.fullmatch(_dag_run_id(facets)))
+
+
+def without_actions(event: Event) -> Event:
+    """Return the event with the metric that keeps its job from requesting actions."""
+    return event if event.ends_children else replace(event, metrics={**event.metrics, NO_ACTION_METRIC: "1"})
 
 
 def dbt_mark(record: dict[str, Any]) -> str:
@@ -60,11 +70,16 @@ def with_repairs(events: Iterable[Event], source: str) -> Iterator[Event]:
     for given in events:
         request = _request(given.name if source == "slurm" else given.labels.get(_TAG, ""))
         event = _labelled(given, request) if request else given
-        yield event
         request = event.labels.get(ORDER_LABEL, "")
+        is_other_work = not request and (_MARK.match(event.name) or _ACTION_RUN.fullmatch(event.labels.get(_TAG, "")))
+        yield without_actions(event) if is_other_work else event
         is_part = event.parent or (source == "slurm" and not event.job.rpartition("/")[2].isdigit())
         if _REQUEST.fullmatch(request) and not (is_part or event.repairs or event.ends_children):
             yield replace(event, repairs=request)
+
+
+def _dag_run_id(facets: dict[str, Any]) -> str:
+    return text_at(facets, "airflowDagRun", "dagRun", "run_id") or text_at(facets, "airflow", "dagRun", "run_id")
 
 
 def _request(text: str) -> str:

@@ -14,6 +14,8 @@ from finality.core.spark_launcher_ids import LAUNCHER_NAMESPACE, application_uui
 from finality.sources.reading.payload import object_at, text_at
 
 _SCRIPT_NAME = re.compile(r"[A-Za-z0-9_.-]{1,128}")
+_LISTENER = re.compile(r"/tree/([0-9]{1,4})\.([0-9]{1,4})\.[^/]*/integration/spark$")
+_OLDEST_LISTENER = (1, 42)  # Older ones may not name the root, by which a query is known to belong to an application.
 _LOST_TASK = re.compile(r"Job aborted due to stage failure: [^\n]{0,200}?Lost task [^\n]{0,400}?\): ")
 
 
@@ -23,10 +25,25 @@ def puts_application_in_doubt(labels: Mapping[str, str], facets: dict[str, Any])
     Spark's listener sends such an event with its error or its root run. Listeners that report no applications use other
     types, and their queries have another system's run as the parent.
     """
-    is_query = labels.get("integration") == "SPARK" and labels.get("type") in ("SQL_JOB", "RDD_JOB")
-    return is_query and (
+    return _is_query(labels) and (
         "spark.exception" in facets or "errorMessage" in facets or "root" in object_at(facets, "parent")
     )
+
+
+def is_query_of_application(labels: Mapping[str, str], parent: dict[str, Any]) -> bool:
+    """Whether an event with this parent facet is that of a query, and its parent is a Spark application."""
+    return _is_query(labels) and "root" in parent
+
+
+def needs_query(labels: Mapping[str, str], producer: str) -> bool:
+    """Whether a COMPLETE is that of a Spark application whose listener would have reported its queries."""
+    found = _LISTENER.search(producer) if labels.get("type") == "APPLICATION" else None
+    is_supported = found is not None and (int(found[1]), int(found[2])) >= _OLDEST_LISTENER
+    return is_supported and labels.get("integration") == "SPARK"
+
+
+def _is_query(labels: Mapping[str, str]) -> bool:
+    return labels.get("integration") == "SPARK" and labels.get("type") in ("SQL_JOB", "RDD_JOB")
 
 
 def launcher_of(parent: dict[str, Any], tenant: str) -> str:

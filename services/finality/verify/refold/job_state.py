@@ -18,6 +18,7 @@ from finality.verify.refold.job_description import Description
 from finality.verify.refold.latest_metric_values import OWN_PREFIX, Table
 from finality.verify.refold.merge_events import Evidence, Observation, Order
 from finality.verify.refold.requirements.contracts import Contract
+from finality.verify.refold.requirements.doubted_endings import as_merged
 from finality.verify.refold.requirements.schedules import FINISH, finish_at
 from finality.verify.refold.restore_evidence import observations_in
 
@@ -194,6 +195,8 @@ class Job:
         """
         seen, description = self._facts or self._unpack()
         before = (seen.order, seen.rivals)
+        if self.is_v7:
+            event = as_merged(self, event)
         if not self.is_v4:
             version = min(version, 3)
         if self.loses_slot(event, version):

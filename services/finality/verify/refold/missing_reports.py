@@ -7,6 +7,7 @@ from typing import Any
 
 from finality.verify.refold.job_state import AWAITING, BEYOND_LIMIT, OPEN_IN_GAP, Job
 from finality.verify.refold.parse_events import is_long
+from finality.verify.refold.requirements.doubted_endings import doubt_of
 from finality.verify.refold.strict_json import BadJson, document_of, is_text, list_of, shaped
 
 POSTPONEMENT = 5 * 10**9
@@ -16,7 +17,9 @@ def settling_time(job: Job) -> int:
     """The length of an ended job's settle timer, or 0 if it has none."""
     if job.is_decided and not job.evidence.ended:
         return 0 if BEYOND_LIMIT in job.flags else max(job.contract.settle, 60 * 10**9)
-    return max(job.contract.settle, 10 * 10**9 if job.lacks_schedule else 0)
+    stated = job.contract.settle
+    settle = {"NO_QUERY": max(stated, 30 * 10**9), "DETACHED": 0}.get(doubt_of(job), stated)
+    return max(settle, 10 * 10**9 if job.lacks_schedule else 0)
 
 
 class Silence:

@@ -2,7 +2,11 @@
 
 from contextlib import closing
 
+import pytest
+
+from finality.features.actions.action_request import Order
 from finality.features.actions.request_history import orders_in
+from finality.features.actions.same_work import is_rerun
 from support.api.order_case import ExecutorCase, action_of, enqueue_request
 
 JOB = "acme/canonical/prod/run/1"
@@ -28,3 +32,36 @@ def test_a_success_then_a_failure_result_ends_the_wait_with_the_breaker_closed(w
         for is_ok in (True, False):
             site.event({"job": job, "answers": {"command": request, "ok": is_ok}})
         assert site.jobs.job(job).run.outcome == "VIOLATED"
+
+
+TRIGGER = "airflow: {url: 'http://127.0.0.1/', token: {env: TOKEN}, trigger: {dag: %s}}"
+
+
+@pytest.mark.parametrize(
+    ("spec", "kind", "name", "wanted"),
+    [
+        (TRIGGER % "nightly", "run", "prod.nightly", True),
+        (TRIGGER % "nightly", "run", "nightly", True),
+        (TRIGGER % "nightly", "task", "prod.nightly.load", True),
+        (TRIGGER % "cleanup", "task", "prod.nightly.cleanup", False),
+        (TRIGGER % "nightly", "run", "prod.before-nightly", False),
+        (TRIGGER % "nightly", "run", "", False),
+        (TRIGGER % "cleanup" + ", rerun: true", "run", "prod.nightly", True),
+        (TRIGGER % "nightly" + ", rerun: false", "run", "prod.nightly", False),
+        ("kubernetes: {job: {metadata: {name: backup}}}", "job", "backup", True),
+        ("kubernetes: {job: {metadata: {generateName: backup-}}}", "job", "backup", True),
+        ("kubernetes: {job: {metadata: {name: 'clean-${name}'}}}", "job", "backup", False),
+        ("kubernetes: {job: {spec: {}}}", "job", "backup", False),
+        ("kubernetes: {copy: true}", "job", "backup", True),
+        ("slurm: {submit: [/jobs/train.sh]}", "job", "train.sh", True),
+        ("slurm: {submit: [--partition=gpu, '/jobs/${name}.sh']}", "job", "train", True),
+        ("slurm: {submit: [-p, gpu, FOLDER/submit.sh]}", "job", "train", True),
+        ("slurm: {submit: [FOLDER/submit.sh]}", "job", "old", False),
+        ("slurm: {submit: [cleanup.sh, '${name}']}", "job", "train", False),
+    ],
+)
+def test_an_omitted_rerun_is_true_only_for_the_same_work(tmp_path, spec, kind, name, wanted):
+    (tmp_path / "submit.sh").write_text("#!/bin/sh\n##SBATCH -J old\n#SBATCH --time=5 --job-name=train\n")
+    action = action_of("{" + spec.replace("FOLDER", str(tmp_path)) + "}")
+    order = Order("again", 1, ("c", "v"), "1", "id", f"acme/source/prod/{kind}/1", "1", name=name)
+    assert is_rerun(action.spec, order) == wanted

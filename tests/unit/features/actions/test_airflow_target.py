@@ -155,7 +155,7 @@ def test_a_dry_run_counts_the_tasks(airflow: Airflow) -> None:
 
 
 def test_one_request_triggers_one_run(airflow: Airflow) -> None:
-    results = [airflow.do(TRIGGER, "a/b/c/d/e", is_again=again) for again in (False, False, True)]
+    results = [airflow.do(TRIGGER, "a/b/c/d/e", name="nightly", is_again=again) for again in (False, False, True)]
     assert all(result.ok and "pw" not in result.request + result.answer for result in results)
     assert airflow.changes == [
         ("/dagRuns", {"dag_run_id": f"finality__{ID}", "logical_date": None, "conf": {"for": "d"}})
@@ -163,13 +163,15 @@ def test_one_request_triggers_one_run(airflow: Airflow) -> None:
 
 
 def test_a_make_up_run_has_the_date_of_its_slot(airflow: Airflow) -> None:
-    assert airflow.do(TRIGGER, MISSED).ok
-    assert not airflow.do(TRIGGER, MISSED, id="cd" * 16).ok, "the conflict is with another run"
-    assert airflow.do(TRIGGER, MISSED, id="ef" * 16, attempt=2).ok
+    assert airflow.do(TRIGGER, MISSED, name="prod.nightly").ok
+    assert not airflow.do(TRIGGER, MISSED, name="prod.nightly", id="cd" * 16).ok, "the conflict is with another run"
+    assert airflow.do(TRIGGER, MISSED, name="prod.nightly", id="ef" * 16, attempt=2).ok
     dates = [body["logical_date"] for _, body in airflow.changes]
     assert dates == ["2025-05-04T03:00:00+00:00", "2025-05-04T03:00:00.001000+00:00"]
 
 
 def test_a_slot_that_has_a_late_run_is_not_made_up(airflow: Airflow) -> None:
-    result = airflow.do(TRIGGER, "acme/openlineage/expected/run/nightly@2026-03-02T03:00Z", attempt=2)
+    result = airflow.do(
+        TRIGGER, "acme/openlineage/expected/run/nightly@2026-03-02T03:00Z", name="prod.nightly", attempt=2
+    )
     assert (result.ok, airflow.changes) == (False, [])

@@ -8,7 +8,6 @@ from datetime import UTC, datetime
 import pytest
 
 from finality.core.event import DELAYED
-from finality.features.actions.action_file import read_actions
 from finality.features.actions.action_request import Order
 from finality.features.actions.request_history import Done, orders_in
 from finality.features.actions.still_needed_check import UNMARKED, WAITING, Answerer, NeedCheck, Question, ask_validator
@@ -141,16 +140,18 @@ def test_the_time_to_expire_counts_from_publication_unless_the_request_is_replac
     case.topic.timestamp, stale = case.now // 10**6, str(case.now - 2 * HOUR)
     idents = [enqueue_request(case, number, job="acme/s/i/run/1", time=stale, epoch=2) for number in (1, 2)]
     idents.append(enqueue_request(case, 3, time=stale))
-    case.run(case.begin(epoch=lambda: 2), 1)
+    executor = case.begin(epoch=lambda: 2)
+    until(lambda: (idents[1], True) in case.results, lambda: case.results, executor.step)  # A renewal can come first.
     assert [orders_in(case.notes.notes, case.now)[ident].state for ident in idents] == ["expired", "done", "expired"]
 
 
-@pytest.mark.parametrize(("stated", "count"), [("", 1), (", rerun: true", 0), (", rerun: false", 0)])
-def test_an_action_that_starts_a_job_should_state_rerun(tmp_path, stated, count):
-    head = "apiVersion: finality.dev/v1alpha1\nkind: Action\nmetadata: {name: a}\n"
-    (tmp_path / "a.yaml").write_text(f"{head}spec: {{slurm: {{submit: [clean.sh]}}{stated}}}")
-    read_actions(tmp_path, (warnings := []).append)
-    assert len(warnings) == count
+@pytest.mark.parametrize(("printed", "is_own"), [("4712", True), ("note\n4712;cluster", True), ("47120", False)])
+def test_a_slurm_job_that_an_action_submitted_gets_no_action(tmp_path, printed, is_own):
+    cleanup = run_entry("", 1, "", job="acme/slurm/default/job/4712", phase="FAILED")
+    request = f"sbatch --parsable --comment=finality:{'a' * 32} cleanup.sh"
+    done = Done("acme/slurm/default/job/4711", "again", 1, "done", T0 // 10**6, T0 // 10**6, 1, request, printed)
+    wanted = "an action started this job, so it has no budget of its own" if is_own else ""
+    assert reason(tmp_path, cleanup, sent=[done]) == wanted
 
 
 def test_a_restored_site_runs_no_earlier_request_without_a_record(case):

@@ -112,7 +112,7 @@ def test_slurm_and_dbt_actions_run_their_command_line_tools(tmp_path: Path) -> N
         program(tmp_path, "dbt", "echo Done"),
     )
     key = "acme/slurm/birch/job/50101"
-    submit = f'slurm: {{programs: "{tmp_path}", submit: [/jobs/load.sh, "${{id}}"]}}'
+    submit = f'slurm: {{programs: "{tmp_path}", submit: [/jobs/load.sh, "${{id}}"]}}\n  rerun: true'
     result, ident = done(submit, key, commands=programs)
     assert result.answer == "4711"
     assert (

@@ -82,7 +82,7 @@ def test_a_dry_run_on_history_warns_too(tmp_path):
 
 
 def test_a_suggestion_does_not_claim_to_notice_failures(tmp_path):
-    write_events(tmp_path, "wrapped-missing", 6)
+    write_events(tmp_path, "wrapped-caught", 6)
     events = tmp_path / "events.ndjson"
     words = ("contracts", "suggest", "events.ndjson")
     assert "It notices a run that fails." in finality(*words, folder=tmp_path).out

@@ -68,7 +68,7 @@ def test_a_launcher_that_returns_the_drivers_result_is_linked(link, command):
 def test_another_cluster_mode_gets_a_warning_and_no_link(link, command, defaults, variables, advice):
     found = link(command, LISTENER + defaults, **variables)
     assert not found.variables
-    assert "this run can succeed although the application fails" in found.warning
+    assert "Finality cannot tell whether the application succeeds" in found.warning
     assert advice in found.warning
 
 
@@ -161,3 +161,20 @@ def test_the_warning_is_printed_and_the_command_still_runs(launcher):
     assert done.stderr.startswith("finality: in this cluster mode, spark-submit does not return the driver's result")
     assert done.stdout == f"KeyError: {' '.join(arguments)}\n"
     assert {event.job.split("/")[1] for event in case.events} == {"script"}
+
+
+@pytest.mark.parametrize(("mode", "reason"), [("cluster", "DETACHED"), ("client", "")])
+def test_an_exit_code_that_proves_nothing_is_reported_as_detached(launcher, tmp_path, mode, reason):
+    case, words, variables = launcher
+    (tmp_path / "spark-submit").write_text("#!/bin/sh\n")
+    arguments = ["--master", "k8s://x", "--deploy-mode", mode, "job.py"]
+    subprocess.run(words + arguments, env=os.environ | variables, capture_output=True, check=True)
+    assert [event.reason for event in case.events if event.phase == "SUCCEEDED" and "/script/" in event.job] == [reason]
+
+
+@pytest.mark.parametrize(("order", "is_from_action"), [("a" * 32, True), ("", False)])
+def test_a_wrapped_command_that_an_action_started_gets_no_action(launcher, order, is_from_action):
+    case, words, variables = launcher
+    variables |= {"FINALITY_ORDER": order, "FINALITY_RERUN_OF": "another"}
+    subprocess.run([*words, "--version"], env=os.environ | variables, capture_output=True, check=False)
+    assert {"finality.no_action" in event.metrics for event in case.events} == {is_from_action}

@@ -31,7 +31,7 @@ def test_a_failed_query_outranks_its_applications_complete_in_any_order(name):
 def test_the_application_and_its_queries_are_children_of_the_launcher():
     records, reports = recording("wrapped-caught")
     events = mapped(records)
-    assert {event.parent for event in events} == {f"acme/script/default/run/nightly@{reports[0]['id']}"}
+    assert {event.parent for event in events if event.phase} == {f"acme/script/default/run/nightly@{reports[0]['id']}"}
     assert reduce_events(events)[events[0].job].phase == "SUCCEEDED"
 
 

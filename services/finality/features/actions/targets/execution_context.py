@@ -13,6 +13,7 @@ from finality.features.actions.action_file import Secret, Spec
 from finality.features.actions.action_request import Order
 from finality.features.actions.http_client import Http, Refused
 from finality.features.actions.placeholders import fill, fill_address, fill_tree, values_of
+from finality.features.actions.same_work import is_rerun
 from finality.features.actions.targets.program_end import wait_for_program
 from finality.formats.text_files import read_text_file
 from finality.outbound.proxy_and_tls import Route
@@ -79,7 +80,7 @@ class ExecutionContext:
         self.values = values_of(order)
         self.is_rehearsal = is_rehearsal
         self.is_again = is_again
-        self.is_rerun = spec.rerun
+        self.is_rerun = is_rerun(spec, order)
         self.mark = f"finality-{order.id}"
         self.timeout_s = spec.timeout_s
         self._options = options

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from finality.core.contracts.contract import AlertRules, Contract
 from finality.core.error_line import error_line
-from finality.core.event import ENDED
+from finality.core.event import ENDED, NO_QUERY
 from finality.core.job_key import parse_job_key
 from finality.core.jobs.entry_flags import GAP_IN_REPORTS
 from finality.features.alerts.alert_state import UNFINISHED, BrokenJob, described
@@ -92,6 +92,7 @@ def with_remarks(
     lost = "a report" if run.outcome == "UNPROVEN" else "its ending"
     remarks = (
         _latest_attempt(run),
+        "Spark reported no query, so the application may have crashed; see its log" if run.reason == NO_QUERY else "",
         f"the job may have been renamed, because the new job {successor} runs in its slots" if successor else "",
         "if it is the same job, use 'finality series rename'" if successor else "",
         f"{lost} may have been lost while Finality could not receive reports" * (GAP_IN_REPORTS in run.marks),

@@ -8,7 +8,10 @@ from msgspec.structs import replace
 
 from finality.core.contracts.contract import Contract
 from finality.core.event import ENDED
-from finality.features.actions.known_actions import KnownActions
+from finality.core.job_key import parse_job_key
+from finality.core.series_aliases import REPORTED_AS
+from finality.features.actions.known_actions import KnownAction, KnownActions
+from finality.features.actions.same_work import is_same_work
 from finality.index.attempt_timers import waiting_runs
 from finality.index.read_index import IndexReader, Row
 from finality.index.runs import StoredRun
@@ -33,7 +36,8 @@ def certain_misses(
     jobs: IndexReader, actions: KnownActions | None, contract_of: Callable[[StoredRun], Contract | None]
 ) -> Iterator[Row]:
     """Yield the runs that wait only for actions that start no rerun, each with the outcome that it will get."""
-    if actions is None or all(one.rerun for own in actions.tenants.values() for one in own.values()):
+    loaded = [one for own in actions.tenants.values() for one in own.values()] if actions else []
+    if actions is None or all(one.rerun and one.work_names is None for one in loaded):
         return
     for row in jobs.ask(waiting_runs):
         run = row.run
@@ -41,5 +45,12 @@ def certain_misses(
         cause = run.pending_cause
         names = {one.action for one in contract.compensations if one.on == cause} if contract else set()
         known = actions.tenants.get(contract.tenant, {}) if contract else {}
-        if run.action in names and all(name in known and not known[name].rerun for name in names):
+        if run.action in names and all(name in known and not _may_rerun(known[name], run) for name in names):
             yield _ProvisionalRow(*row)
+
+
+def _may_rerun(action: KnownAction, run: StoredRun) -> bool:
+    if action.work_names is None:
+        return action.rerun
+    own = (run.name, run.series, run.labels.get(REPORTED_AS, ""))
+    return is_same_work(action.work_names, parse_job_key(run.job).kind, own)

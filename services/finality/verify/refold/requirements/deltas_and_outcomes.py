@@ -9,6 +9,7 @@ from finality.verify.refold.attempts.run import Limit
 from finality.verify.refold.job_state import BEYOND_LIMIT, EXPIRED, Job
 from finality.verify.refold.partition_interface import World
 from finality.verify.refold.requirements.await_evidence import basis_of, term_fields
+from finality.verify.refold.requirements.doubted_endings import doubt_of
 from finality.verify.refold.requirements.evaluate import Judgement, judge_job, late_judgement, outcome_of
 from finality.verify.refold.requirements.quantities import short_time
 from finality.verify.refold.time_limits import MINUTE, limits_of
@@ -93,6 +94,7 @@ def outcome_entry(world: World, job: Job, flag: int = 0) -> dict[str, Any]:
         outcome = outcome_of(job, judgement.delta, set() if seen.ended else {EXPIRED})
     expected = contract.expected
     is_cut_short = job.is_v4 and outcome == "CANCELLED" and _is_cut_short(job, judgement.delta)
+    is_launch_only = outcome == "UNPROVEN" and doubt_of(job) == "DETACHED"
     if exceeded := _exceeded_limit(job):
         expected = _with_limit(job, expected, judgement, exceeded, world.log_time)
     elif outcome == "EXPIRED":
@@ -113,7 +115,7 @@ def outcome_entry(world: World, job: Job, flag: int = 0) -> dict[str, Any]:
         "attempt_history": history_of_outcome(job, entry),
         "created": _text(seen.created),
         "end": _text(seen.end),
-        "marks": job.marks + ["CUT_SHORT"] * is_cut_short,
+        "marks": job.marks + ["CUT_SHORT"] * is_cut_short + ["LAUNCH_ONLY"] * is_launch_only,
         "stored": str(job.stored) if job.is_v4 else "",
         "parts": len(seen.parts),
         "reason": seen.reason,

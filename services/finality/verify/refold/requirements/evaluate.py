@@ -9,6 +9,7 @@ from finality.core.cel import Facts
 from finality.verify.refold.job_state import CASCADED, EXPIRED, LEASE_LOST, OWN_LIMITS, Job
 from finality.verify.refold.merge_events import Evidence
 from finality.verify.refold.requirements.contracts import Contract
+from finality.verify.refold.requirements.doubted_endings import doubt_of
 from finality.verify.refold.requirements.quantities import Bound, short_number, short_time
 from finality.verify.refold.requirements.schedules import FINISH, finish_at, finish_found
 
@@ -155,7 +156,9 @@ def outcome_of(job: Job, delta: dict[str, str], flags: set[int]) -> str:
         return "CANCELLED" if delta["phase"] == "UNMET" else "UNPROVEN"
     if not delta:
         return "SATISFIED"
-    return "VIOLATED" if "UNMET" in delta.values() else "UNPROVEN"
+    is_detached = doubt_of(job) == "DETACHED"
+    known = [verdict for item, verdict in delta.items() if item != "phase" or not is_detached]
+    return "VIOLATED" if "UNMET" in known else "UNPROVEN"
 
 
 def _phase(contract: Contract, seen: Evidence) -> tuple[str, str]:

@@ -104,6 +104,7 @@ export const now = () => clock(new Date())
 const MARKS = {
   OVERDUE: 'The run is still open beyond its time limit.',
   CUT_SHORT: 'The run was cancelled although it was scheduled or had exceeded a time limit.',
+  LAUNCH_ONLY: 'The command only launched the work, and its exit code does not say how that ended.',
   BREAKER_OPEN: 'An action is paused because it failed too often.',
   AWAITING_EVIDENCE: 'The run has ended, and is waiting to be compared with other runs.',
   NO_HISTORY: 'The series has too few earlier runs for a baseline, so that requirement was not applied.',

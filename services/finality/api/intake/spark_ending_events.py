@@ -1,4 +1,4 @@
-"""Propagates the failure of a `finality exec` run to the Spark application that the run launched.
+"""Propagates the result of a `finality exec` run to the Spark application that the run launched.
 
 Spark's listener reports a crashed application as complete, and sends nothing for one that was killed. The application's
 terminal event is sent to the OpenLineage topic, so that it gets the same key and partition as the listener's events.
@@ -15,22 +15,20 @@ import msgspec
 from finality.api.intake.request_to_records import Sent
 from finality.api.intake.script_runs import ScriptReport, script_key
 from finality.core.event import Event, encode_event
-from finality.core.spark_launcher_ids import LAUNCHER_NAMESPACE, application_uuid, launcher_uuid
+from finality.core.spark_launcher_ids import LAUNCHER_NAMESPACE, LAUNCHER_PRODUCER, application_uuid, launcher_uuid
 from finality.sources.for_tenant import tenant_header
 
-_EVENT_TYPES = {"FAILED": "FAIL", "CANCELLED": "ABORT"}
+_EVENT_TYPES = {"SUCCEEDED": "COMPLETE", "FAILED": "FAIL", "CANCELLED": "ABORT"}
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
-def has_failed_application(report: ScriptReport) -> bool:
-    """Whether the run launched a Spark application and then failed or was cancelled, which Spark's listener would not
-    report.
-    """
+def ends_application(report: ScriptReport) -> bool:
+    """Whether the report ends a run that launched a Spark application, whose result Spark's listener does not know."""
     return report.has_application and report.phase in _EVENT_TYPES and bool(report.start and report.end)
 
 
 def application_records(tenant: str, report: ScriptReport) -> Iterator[Sent]:
-    """Yield the OpenLineage events that mark the launched Spark application as failed or aborted.
+    """Yield the OpenLineage events that give the launched Spark application the run's result.
 
     The parent is set in an event dated at the start, so that the parent from Spark's listener takes precedence.
     """
@@ -54,7 +52,7 @@ def _record(tenant: str, report: ScriptReport, event_type: str, at_ns: int, face
     event = {
         "eventType": event_type,
         "eventTime": _EPOCH + timedelta(microseconds=at_ns // 1_000),
-        "producer": "finality:exec",
+        "producer": LAUNCHER_PRODUCER,
         "run": {"runId": run_id, "facets": facets},
     }
     return Sent(run_id.encode(), msgspec.json.encode(event), (tenant_header("openlineage", tenant),), (tenant,))
