@@ -3,7 +3,7 @@
 Any one run fills a slot. But series that have filled two slots in a row together are companions, and each of them is
 then expected in every slot that another series fills. A new series takes the place of the missing one with the most
 similar name, so that a version in a name causes no miss. A series is dropped after 7 days and three slots
-without a run.
+without a run. A late report makes the last slots count as if it had been punctual.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 from difflib import get_close_matches
-from itertools import islice, takewhile
+from itertools import islice
 
 from finality.calendar.compiled import is_rolling
 from finality.calendar.days_off import NEVER
@@ -20,11 +20,12 @@ from finality.clock import NS_PER_MS
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.glob import Glob
 from finality.features.schedules.run_facts import MAX_OWNERS, Owner, OwnerNote, StartedRun
-from finality.features.schedules.slot_assignment import Rank
-from finality.features.schedules.timetable import Timetable
+from finality.features.schedules.slot_assignment import Claim, Rank
+from finality.features.schedules.timetable import Placed, Timetable
 from finality.index.series_members import SILENCE, SILENT_SLOTS
 
 _MAX_NAME_BYTES = 400_000  # The names of a contract's series are stored in one record.
+_MAX_REVISED = 10  # A late report can change this many decided slots.
 
 
 def expects_companions(contract: Contract) -> bool:
@@ -46,7 +47,11 @@ class Companions(Timetable):
     def __init__(self, contract: Contract, upto: int, owners: Iterable[OwnerNote] = ()) -> None:
         super().__init__(contract, upto)
         self._known = {note.owner.key[0]: note for note in owners if not note.owner.labels}
-        self._present: defaultdict[int, dict[str, Owner]] = defaultdict(dict)  # by undecided slot
+        self._present: defaultdict[int, dict[str, Owner]] = defaultdict(dict)  # by slot, after `_settled`
+        self._settled = (upto, self._known)  # the last slot that cannot change, and the series that were known then
+        self._decided: dict[int, dict[str, OwnerNote]] = {}  # the series that were known after each later slot
+        self._reported: defaultdict[int, set[str]] = defaultdict(set)
+        self._has_late_report = False
         self._aged: list[str] = []
 
     def notes(self) -> tuple[OwnerNote, ...]:
@@ -65,17 +70,43 @@ class Companions(Timetable):
         claim = self._claim(run)
         if run.owner.key[0] and not run.is_unscheduled and claim.rank != Rank.ENDED_LATE:
             for one in claim.slots:
-                if one > self.upto and len(self._present[one]) < MAX_OWNERS:
+                if one > self._settled[0] and len(self._present[one]) < MAX_OWNERS:
+                    self._has_late_report |= one <= self.upto and run.owner.key[0] not in self._present[one]
                     self._present[one][run.owner.key[0]] = run.owner._replace(labels=())
         return slot
 
     def misses(self, log_time: int, blind_until: int = 0) -> list[tuple[int, Owner | None]]:
         """See `Timetable`. A slot without any run is one miss of the whole contract."""
         found = super().misses(log_time, blind_until)
-        for slot in list(takewhile(lambda slot: slot <= self.upto, sorted(self._present))):
-            missing = self._missing(slot, self._present.pop(slot))
+        if self._has_late_report:
+            self._has_late_report = False
+            self._known = self._settled[1]
+            self._decided = {}
+        for slot in sorted(slot for slot in self._present.keys() - self._decided.keys() if slot <= self.upto):
+            reported = self._reported[slot]
+            missing = [owner for owner in self._missing(slot, self._present[slot]) if owner.key[0] not in reported]
             found += [(slot, owner) for owner in missing if slot - self.grace > blind_until]
+            reported.update(owner.key[0] for owner in missing)
+            self._decided[slot] = self._known
+        for slot in list(self._decided)[:-_MAX_REVISED]:
+            self._settled = (slot, self._decided.pop(slot))
+            del self._present[slot]
+            self._reported.pop(slot, None)
         return sorted(found, key=lambda miss: miss[0])
+
+    def wake_time(self) -> int:
+        """See `Timetable`. After a late report, the decided slots are checked again at once."""
+        return self.upto if self._has_late_report else super().wake_time()
+
+    def _placed(self, run: StartedRun, claim: Claim) -> Placed:
+        """A late report shares its slot with another series' run, because it may have a placeholder of its own."""
+        placed = super()._placed(run, claim)
+        if placed.slot or not claim.slots or claim.rank == Rank.ENDED_LATE:
+            return placed
+        slot = claim.slots[0]
+        holder = self._runs.get(self._filled[slot].job) if slot in self._filled else None
+        is_shared = holder is None or holder[0].owner.key[0] != run.owner.key[0]
+        return Placed(run, slot) if is_shared and run.reported >= self.closes_at(slot) else placed
 
     def _missing(self, slot: int, present: dict[str, Owner]) -> list[Owner]:
         known = self._known

@@ -373,6 +373,8 @@ class ContractSchedule:
         if placed.slot and not timetable.schedule.is_rolling and (closes := timetable.closes_at(slot)) <= run.reported:
             # The last validator may have reported the slot as missed, and stopped before it stored its checkpoint.
             placed = placed._replace(is_reported_late=slot <= timetable.upto or closes <= self._started)
+        elif timetable.implies_end and placed.slot in self._record.missed_by(run):
+            placed = placed._replace(is_reported_late=True)  # The slot closed earlier while no success was known.
         contract = self.periods.contract_at(run.seen)
         if contract is None or contract.expect is None:
             return

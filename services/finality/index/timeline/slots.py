@@ -23,8 +23,9 @@ def slot_of(run: Execution, slots: Iterable[Execution], requests: Container[str]
     """
     found = [slot for slot in slots if _belongs_to(run, slot, requests)]
 
-    def distance(slot: Execution) -> tuple[bool, bool, int, str]:
-        return bool(slot.request), run.slot != slot.slot, abs(run.first_start - slot.slot), slot.job
+    def distance(slot: Execution) -> tuple[bool, bool, int, bool, str]:
+        is_shared = slot.empty_slot is not None and not slot.empty_slot.is_of_member
+        return bool(slot.request), run.slot != slot.slot, abs(run.first_start - slot.slot), is_shared, slot.job
 
     return min(found, key=distance, default=None)
 
