@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from math import inf
 from pathlib import Path
 
+from promises.channel import channel_table
 from promises.model import TENANTS
 from promises.receivers import Receiver, usual_receivers
 from promises.reporters import TOPIC
@@ -23,6 +24,7 @@ class Setup:
     receivers: list[Receiver] = field(default_factory=usual_receivers)
     actions: tuple[str, ...] = ("rerun", "ticket")  # "approved" is a rerun that needs approval.
     tables: str = ""  # Further TOML, which follows the receivers.
+    channel_tenant: str = ""  # as in `Company`
     summary: SummaryPlan | None = None
     retention_days: int = 400
     index_url: str = ""
@@ -44,6 +46,7 @@ def write_configuration(folder, sites, url, quiet, setup=None):
     text += f'[index]\nretention_days = {setup.retention_days}\nurl = "{setup.index_url}"\n'
     text += f'[alerts]\nheartbeat_url = "{url}/heartbeat"\n' + (f'quiet = "{quiet}"\n' if quiet else "")
     text += "".join(receiver.table(url) for receiver in setup.receivers if receiver.until == inf)
+    text += channel_table(setup.channel_tenant, url) if setup.channel_tenant else ""
     text += (setup.summary.table(url) if setup.summary else "") + setup.tables
     (folder / "actions").mkdir(exist_ok=True)
     for tenant in TENANTS:
@@ -55,9 +58,11 @@ def write_configuration(folder, sites, url, quiet, setup=None):
 
 def _action(tenant, name, url):
     program = Path(__file__).with_name("action_command.py")
-    spec = {"command": {"run": [sys.executable, str(program), f"{url}/actions/{name}"]}, "rerun": name != "ticket"}
+    spec = {"command": {"run": [sys.executable, str(program), f"{url}/actions/{name}"]}}
     if name == "cleanup":  # The virtual site runs no program, and calls the last argument instead.
         spec = {"slurm": {"submit": ["cleanup.sh", f"{url}/actions/{name}"]}}
+    if name == "ticket":
+        spec["rerun"] = False
     if name == "approved":
         spec["approval"] = {"expires": APPROVAL_EXPIRES}
     metadata = {"name": name, "tenant": tenant}

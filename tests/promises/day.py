@@ -12,6 +12,7 @@ from typing import Protocol
 from urllib.parse import urlsplit
 
 from promises import faults, operators, reporters
+from promises.channel import Channel
 from promises.model import Attempt
 from promises.observer import Observations, Observer
 from promises.plan import GOOD_METRICS, fail_with_error
@@ -68,6 +69,7 @@ class Day:
         self._folder = folder
         self.seen = Observations()
         self.observer = Observer(self)
+        self._channel = Channel(finality.now, self.seen.messages)
         self.tokens = {}
         self.current_fault = None
         self.requests = set()  # the method and path of each write that the API accepted
@@ -160,6 +162,8 @@ class Day:
         headers = {name.lower(): value for name, value in headers.items()}
         if endpoint == "receivers":
             return self._receive(rest[0], headers, body), b""
+        if endpoint == "slack":
+            return self._channel.serve(rest[0], headers, body)
         if endpoint == "registry":
             schema = json.dumps({"schema": json.dumps(reporters.SCHEMA)}).encode()
             return (503, b"") if fault and fault.kind == "source" else (200, schema)

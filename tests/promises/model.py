@@ -272,6 +272,7 @@ class Company:
     error_count: int = 0  # how many error messages its jobs have written
     fold_switched_at: float = -inf  # when the site's switch from fold version 4 was certainly in effect
     summary: tuple | None = None  # the `SummaryPlan` of a story
+    channel_tenant: str = ""  # This tenant has no receiver, but only a Slack channel that it is allowed to use.
 
     def predates_fold_switch(self, run):
         """Whether the site may have first seen a run under fold version 4."""

@@ -42,9 +42,16 @@ _SUPPORTING_CHANNELS = {  # the channels that can express a scenario
 }
 
 
-def draw_company(seed, begin, period, rounds, is_calm=False):
-    """Generate a company. `period` is a whole number of minutes that divides an hour. `begin` is a multiple of it."""
+def draw_company(seed, begin, period, rounds, is_calm=False, uses_defaults=False):
+    """Generate a company. `period` is a whole number of minutes that divides an hour. `begin` is a multiple of it.
+
+    With `uses_defaults`, the tenant beta has only a Slack channel, and states no `per`, `reports` or limit for the jobs
+    that would need them.
+    """
     generator = _CompanyGenerator(Company(seed, begin, begin + rounds * period, period, is_calm))
+    if uses_defaults:
+        generator.company.channel_tenant = "beta"
+        generator.company.receivers = [one for one in generator.company.receivers if one.tenant != "beta"]
     generator.add_independent_series()
     if not is_calm:
         generator.add_dependency_graph()
@@ -123,6 +130,8 @@ class _CompanyGenerator:
         spec = self.limits("canonical")
         if self.rng.random() < 0.5:
             spec |= self.schedule(0, per="series")
+        if self.company.channel_tenant:
+            spec = self.schedule(0) | {"targetState": spec["targetState"]}
         terms = self.terms("beta", "fleet.*", spec)
         for number in range(3):
             series = self.add_series(f"fleet.sync{number}", "canonical", terms)
@@ -134,7 +143,11 @@ class _CompanyGenerator:
     def add_end_only_series(self):
         """Add a job that reports no starts and may be skipped."""
         spec = {"deadline": self.duration_text(40), "targetState": {"phase": ["SUCCEEDED", "SKIPPED"]}}
-        terms = self.terms("beta", "lake.compact", spec | self.schedule(0, reports="end"))
+        if self.company.channel_tenant:
+            spec = self.schedule(0) | {"targetState": spec["targetState"]}
+            terms = self.terms("beta", "lake.compact", spec, implies_end=True)
+        else:
+            terms = self.terms("beta", "lake.compact", spec | self.schedule(0, reports="end"))
         self.add_runs(self.add_series("lake.compact", "canonical", terms), 0, usual_units=25)
 
     def add_multi_instance_series(self):
@@ -196,7 +209,7 @@ class _CompanyGenerator:
         action = {"action": "ticket" if is_ticket else "rerun", "budget": self.rng.choice((1, 1, 2))}
         return {"compensations": [{"when": outcome, **action, "expires": "1m"}]}
 
-    def terms(self, tenant, pattern, spec):
+    def terms(self, tenant, pattern, spec, implies_end=False):
         """Build a contract. Half of the contracts use the default alert grouping, and half the default settle time."""
         if self.company.is_calm or self.rng.random() < 0.5:
             spec |= {"alerts": {"groupBy": "series"}}
@@ -204,7 +217,7 @@ class _CompanyGenerator:
             spec |= {"settle": "5s"}
         spec = {"selector": {"series": pattern}, "owner": f"team-{pattern.partition('.')[0]}", **spec}
         period = self.company.period if "expect" in spec else inf
-        return ContractTerms(tenant, pattern.removesuffix(".*").replace(".", "-"), spec, period)
+        return ContractTerms(tenant, pattern.removesuffix(".*").replace(".", "-"), spec, period, implies_end)
 
     def add_series(self, name, channel, terms):
         self.company.series.append(Series(terms.tenant, name, channel, terms))
@@ -229,6 +242,10 @@ class _CompanyGenerator:
                 scenario = "healthy"  # Finality cannot expect a series that it has never seen.
             if number == 0 and series.name == SUGGESTED_SERIES and scenario == "never started":
                 scenario = "healthy"  # The first interval starts with the day, so no run is due yet.
+            if number < 2 and company.channel_tenant and series.name.startswith(("fleet.", "lake.")):
+                # From these runs, Finality learns what the schedule does not state.
+                found.append(self.add_run(series, begin, "healthy", usual_units=3, is_prompt=True))
+                continue
             parent = upstream[number] if upstream else None
             if parent and not (parent.attempts and parent.attempts[-1].ending == "succeeded"):
                 scenario = self.rng.choice(
@@ -248,7 +265,7 @@ class _CompanyGenerator:
         is_plain = scenario != "hung" or ("deadline" in series.terms.spec and series.terms.budget < 2)
         return scenario if is_plain or not self.company.is_calm else "failed"
 
-    def add_run(self, series, due, scenario, usual_units=7, **details):
+    def add_run(self, series, due, scenario, usual_units=7, is_prompt=False, **details):
         run = SimulatedRun(
             f"r{len(self.company.runs)}", series, due, self.attempts(due, scenario, usual_units), **details
         )
@@ -257,7 +274,7 @@ class _CompanyGenerator:
             fail_with_error(self.company, run, attempt)
         if run.attempts and not series.terms.reports_start:
             del run.attempts[0].reports[0]
-        if series.channel != "exec" and run.trigger != "import" and run.attempts:
+        if series.channel != "exec" and run.trigger != "import" and run.attempts and not is_prompt:
             self.disturb_reports(run)
         self.company.runs.append(run)
         return run

@@ -7,6 +7,7 @@ import re
 from math import inf
 
 _UNITS = {"d": 86_400, "h": 3_600, "m": 60, "s": 1, "ms": 0.001}
+_NEXT_SLOT_S = 5  # An ending this close to the next slot can belong to either.
 _COMPARISONS = {">=": operator.ge, ">": operator.gt, "<=": operator.le, "<": operator.lt, "==": operator.eq}
 
 
@@ -19,10 +20,11 @@ def seconds(text):
 class ContractTerms:
     """One version of a contract. Without a name, it represents a job that has no contract and only has to succeed.
 
-    `period` is the usual number of seconds between two of its slots.
+    `period` is the usual number of seconds between two of its slots. With `implies_end`, its job succeeds without ever
+    reporting a start, so an empty slot waits until the next one.
     """
 
-    def __init__(self, tenant, name="", spec=None, period=inf):
+    def __init__(self, tenant, name="", spec=None, period=inf, implies_end=False):
         spec = spec or {}
         self.tenant = tenant
         self.name = name
@@ -36,7 +38,13 @@ class ContractTerms:
         self.grace = seconds(spec["expect"].get("grace", "5m")) if "expect" in spec else None
         if not self.reports_start:
             self.grace = self.deadline
+        if implies_end:
+            self.reports_start = False
+            self.grace = period - _NEXT_SLOT_S
         expect = spec.get("expect", {})
+        has_limit = "deadline" in spec or spec.get("limits", {}).keys() & {"runTime", "latency"}
+        is_unlimited = expect and not has_limit and not expect.keys() & {"finishBy", "successEvery"}
+        self.implied_limit = max(period, _UNITS["d"]) if is_unlimited else inf  # for an open run that filled a slot
         self.is_rolling = "successEvery" in expect or ("every" in expect and "startAt" not in expect)
         self.good_endings = [phase.lower() for phase in spec.get("targetState", {}).get("phase", ["SUCCEEDED"])]
         self.bounds = spec.get("targetState", {}).get("metrics", {})

@@ -10,6 +10,7 @@ from promises.judge import (
     agreement,
     delivery,
     false_positives,
+    last_resort,
     messages,
     other_receivers,
     output_topic,
@@ -42,6 +43,6 @@ class Judge(Evidence):
             agreement,
             output_topic,
         )
-        modules += (times, summaries)
+        modules += (times, summaries, last_resort)
         found = [violation for module in modules for check in module.CHECKS for violation in check(self)]
         return sorted(found, key=lambda violation: (violation.promise, violation.at))

@@ -27,7 +27,7 @@ def misses_reach_receivers(judge):
         if miss.run.trigger == "import" or judge.is_not_judged(miss.run) or is_below:
             continue
         for receiver in judge.company.receivers:
-            due = _notification_deadline(judge, miss, receiver) if judge.alerts.wants(receiver, miss) else inf
+            due = notification_deadline(judge, miss, receiver) if judge.alerts.wants(receiver, miss) else inf
             if (
                 due < min(judge.seen.until, receiver.until)
                 and (notified_at := _notified_at(judge, miss, receiver.name)) > due
@@ -54,7 +54,7 @@ def unjudged_slots_are_announced(judge):
         since = min(gap.begin for gap in judge.gaps_between(miss.at - miss.run.terms.period, miss.known + SKEW_S))
         for receiver in judge.company.receivers:
             is_wanted = judge.alerts.wants(receiver, miss, "NOT_JUDGED") and receiver.since < since
-            due = _notification_deadline(judge, miss, receiver) if is_wanted else inf
+            due = notification_deadline(judge, miss, receiver) if is_wanted else inf
             is_notified = any(notice.receiver == receiver.name and since <= notice.at <= due for notice in notices)
             if due < min(judge.seen.until, receiver.until) and not is_notified:
                 yield Violation(3, "no notice of an unjudged slot", miss.run, due, receiver.name)
@@ -197,7 +197,7 @@ def _is_still_unannounced(judge, miss, closed):
     return exempt("closed-in-silence", any(silence.covers(miss.run) for silence in silences))
 
 
-def _notification_deadline(judge, miss, receiver):
+def notification_deadline(judge, miss, receiver):
     """Return when the receiver must be notified of the miss, or infinity if it need not be.
 
     A new receiver, or one whose silence has ended, is notified only of misses that have not recovered.

@@ -48,7 +48,8 @@ def _is_correct(judge, miss, receipt):
             return is_changed or is_rerouted or len(run.series.owners_between(run.due, inf)) > 1
         case "no_receiver":
             present = [one for one in company.receivers if one.since < run.due and one.until == inf]
-            return not any(judge.alerts.wants(receiver, miss) for receiver in present)
+            has_channel = run.series.tenant == company.channel_tenant
+            return not has_channel and not any(judge.alerts.wants(receiver, miss) for receiver in present)
     age = judge.seen.until - miss.at
     stands = run.series.is_named and age < company.retention and judge.is_failing(miss, judge.seen.until)
     return exempt("old-receipt", (age > _KEPT_S and not stands) or bool(run.dismissals))

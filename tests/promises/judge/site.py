@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from promises.exemptions import exempt
 from promises.judge.evidence import MINUTE, Violation
+from promises.judge.last_resort import is_seen_by_validator
 
 # What the group of a system alert must contain to be about a fault of this kind, or of this service.
 _GROUPS = {
@@ -23,6 +24,8 @@ def own_failures_are_reported(judge):
     for fault in judge.company.faults:
         due = fault.begin + 5 * MINUTE
         is_reported = _has_heartbeat_stopped(judge, fault, due) or _is_announced(judge, fault, due)
+        if not judge.company.receivers:  # The module `last_resort` reads the channel instead.
+            is_reported = is_reported or is_seen_by_validator(fault)
         if fault.end > due and _breaks_promises(judge, fault, due) and not is_reported:
             yield Violation(6, "own failure not reported", None, due, f"{fault.kind} {fault.target}")
 

@@ -10,6 +10,7 @@ from datetime import date, datetime, time
 from math import inf
 from zoneinfo import ZoneInfo
 
+from promises.channel import CHANNEL
 from promises.configuration import APPROVAL_EXPIRES
 from promises.judge.evidence import MINUTE, SKEW_S, Violation
 from promises.judge.messages import subject_of
@@ -33,7 +34,7 @@ def times_are_correct(judge):
             if run := judge.run_of(job["job"], message.time_of(job)):  # Promise 5 reports an invented run.
                 text = "\n".join(job.get(name, "") for name in ("what", "miss", "text"))
                 yield from _check_times(judge, text, [run], message.at, False)
-    kinds = {receiver.name: receiver.kind for receiver in judge.company.receivers}
+    kinds = {receiver.name: receiver.kind for receiver in judge.company.receivers} | {CHANNEL: "slack"}
     for message in judge.seen.messages:
         runs = [run for run in judge.company.runs if run.series.name in message.text or not run.series.is_named]
         is_human_readable = kinds[message.receiver] not in _MACHINE_RECEIVERS

@@ -54,6 +54,7 @@ class ContractDesign:
     has_pause: bool = False
     reports_end: bool = False
     names_slot: bool = False
+    uses_defaults: bool = False  # Its schedule states neither `per` nor `reports`.
 
     limit: str = ""  # runTime, latency, deadline or finishBy
     limit_s: int = 40  # Under `finishBy`, it becomes one or two whole minutes.
@@ -76,6 +77,10 @@ class ContractDesign:
         """Whether a further attempt is judged like the first, and changes nothing for other runs."""
         is_cumulative = self.limit in ("latency", "finishBy") or {"retries", "relative", "strict"} & set(self.terms)
         return not is_cumulative and self.schedule != "successEvery" and not self.reports_end
+
+    @property
+    def implies_end(self):
+        return self.uses_defaults and self.reports_end
 
     @property
     def has_long_grace(self):
@@ -171,7 +176,8 @@ class ContractDesign:
         has_local_times = design.has_pause or design.schedule in ("anchored", "daily")
         if design.schedule not in FIXED_SCHEDULES or (is_at_clock_change and has_local_times):
             design = replace(design, is_local=False)
-        if design.reports_end and (design.schedule, design.limit, design.has_twins) == ("cron", "deadline", False):
+        limit = "" if design.uses_defaults else "deadline"
+        if design.reports_end and (design.schedule, design.limit, design.has_twins) == ("cron", limit, False):
             terms = tuple(term for term in design.terms if term in ("metrics", "skipped", "predicate"))
             return replace(design, terms=terms, names_slot=False, limit_s=40)
         return replace(design, reports_end=False)

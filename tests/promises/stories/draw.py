@@ -15,10 +15,12 @@ from typing import NamedTuple
 from promises.model import OPEN_PHASES, TENANTS
 from promises.receivers import OTHER_KINDS
 from promises.stories.design import TERMS, ContractDesign
+from promises.stories.draw_defaults import draw_default_story
 from promises.stories.story import STARTS, Step, Story
 
 _SECONDS = 500  # of virtual time, by a rough estimate
 _MAX_STEPS = 48
+_DEFAULT_STORIES = (".18", ".19", ".20")  # These stories of each seed use only the defaults.
 _DIALECTS = ("", "", "", "vixie", "kubernetes", "croniter", "airflow", "quartz", "spring", "aws", "jenkins")
 _SCHEDULES = ("cron", "cron", "cron", "calendar", "anchored", "every", "successEvery", "daily", "daily")
 _BAD_ENDINGS = ("failed", "failed", "failed", "killed", "skipped", "inconclusive", "continued")
@@ -89,6 +91,8 @@ _SLOT_FOCUSES = (
 
 def draw_story(seed, profile="faults"):
     """Generate a story. A calm one has independent series without objectives, and only the simpler steps."""
+    if profile != "calm" and seed.endswith(_DEFAULT_STORIES):
+        return draw_default_story(seed, profile == "faults")
     return _StoryGenerator(seed, profile).story()
 
 

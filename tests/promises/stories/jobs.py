@@ -16,6 +16,8 @@ from promises.terms import ContractTerms
 NAMES = ("data.orders", "analytics.sales", "ops.backup")
 PROPAGATION_S = 6  # A change takes effect within this time.
 _ROLLING_LEAD_S = 25  # A job without fixed times starts this long before its interval is over.
+_TEACHING_RUNS = 2  # From these healthy runs, Finality learns what a schedule does not state.
+_BEYOND_GRACE_S = 10
 _MANY_LABELS = {f"attribute{number:02}": "x" for number in range(32)}
 
 
@@ -44,7 +46,8 @@ class StoryContract:
         schedule = Schedule(design, schedule_chosen_at) if design.schedule else None
         pattern = self.series_name + ("-*" if design.has_twins else "")
         spec = design.spec(pattern, schedule.expect() if schedule else {}) | self._link()
-        return ContractTerms(self.tenant, self.name, spec, schedule.period if schedule else inf), schedule
+        period = schedule.period if schedule else inf
+        return ContractTerms(self.tenant, self.name, spec, period, design.implies_end), schedule
 
     def _link(self):
         link = self.player.story.link
@@ -115,6 +118,12 @@ class StoryJob:
         if is_inferred and is_empty and not self._has_run_under_contract:
             uses_scenario = False  # Finality cannot know a series that has not run under this contract.
             scenario = RunScenario()
+        design = self.contract.design
+        if (design.has_twins or design.reports_end) and design.uses_defaults and len(self.runs) < _TEACHING_RUNS:
+            uses_scenario = False
+            scenario = RunScenario()
+        elif design.implies_end:
+            scenario = replace(scenario, seconds=design.grace_s + _BEYOND_GRACE_S)
         created = slot + self._offset(scenario)
         if self.player.now < min(slot, created):
             return

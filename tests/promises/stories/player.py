@@ -44,6 +44,11 @@ def prepare(story):
     company = Company(story.seed, story.begin, inf, 0, False, story.quiet, receivers=receivers)
     setup = Setup(receivers, ("rerun", "ticket", "approved"), skips_idle_time=True)
     company.summary = SummaryPlan(tenant, story.begin + _SUMMARY_S)
+    if story.has_channel_only:
+        receivers.clear()
+        company.summary = None
+        company.channel_tenant = tenant
+        setup.channel_tenant = tenant
     setup.summary = company.summary
     if any(step.name in ("jump", "reuse_key") for step in story.steps):
         setup.digest_every = 5
@@ -105,6 +110,7 @@ class StoryPlayer(Day):
         yield self.now + _TAIL_S
         yield from self.observer.finish()
         self._quiet_minutes.read()
+        self._assign_implied_limits()
         self._assign_exemptions()
 
     def request(self, method, path, tenant, document=None):
@@ -206,8 +212,10 @@ class StoryPlayer(Day):
         yield from self._import_history()
         yield self.now + PROPAGATION_S
         yield from self.wait_for(lambda: self.seen.heartbeats, 60)
-        for activity in (self.observer.watch(), self._quiet_minutes.watch(), self._run_scheduler(), read_reports(self)):
+        for activity in (self.observer.watch(), self._quiet_minutes.watch(), self._run_scheduler()):
             self.finality.spawn(activity)
+        if self.company.summary:
+            self.finality.spawn(read_reports(self))
         if self.story.link == "after-shared" and len(self.contracts) > 1:
             yield from series_steps.share(self, self.contracts[0])
         for contract in self.contracts:
@@ -246,6 +254,17 @@ class StoryPlayer(Day):
             one is not first and one.start <= arrived and first.start <= one.arrival("end") for one in attempts
         )
         return first.ending == "failed" and arrived < inf and not overlaps
+
+    def _assign_implied_limits(self):
+        """Give a limit to each scheduled run that has hung for longer than a schedule without a limit allows."""
+        for run in self.company.runs:
+            own = run.started_by("scheduler")
+            is_scheduled = run.has_slot or (run.terms.is_rolling and run.trigger == "unscheduled")
+            if not own or own[-1].ending != "hung" or not is_scheduled or self.company.predates_fold_switch(run):
+                continue
+            limit = own[0].start + run.terms.implied_limit
+            if limit < min(self.seen.until, run.closed_at) and own == run.attempts:
+                own[-1].intent = own[-1].intent._replace(limit=limit)
 
     def _assign_exemptions(self):
         """Exempt the runs for which circumstances that are known only afterwards allow several results."""

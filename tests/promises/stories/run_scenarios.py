@@ -16,6 +16,7 @@ EVIDENCE_S = 15  # The validator reports on other runs within this time.
 BEHIND_S = 10  # how long after the next slot a run starts that is behind
 START_TERMS = ("grace", "early", "behind")
 _LATE_END_S = 80
+_QUIET_S = 60
 # For each term: the metrics that just meet it, and those that just break it. None leaves a metric out.
 _METRICS = {
     "metrics": ({"quality": 0.9}, {"quality": 0.899}),
@@ -47,6 +48,8 @@ class RunScenario:
     is_shuffled: bool = False  # Its reports arrive twice, and in reverse order after it has ended.
     overtaken_s: int = 0  # Its ending arrives this late, after a retry.
     overtaken_by: str = "killed"  # how that retry ends. Unless it is cancelled, it starts after `settle`.
+    seconds: int = USUAL_DURATION_S
+    delay_s: int = 0  # All its reports arrive this late, and its miss waits for a quiet minute.
 
     def normalized(self, design):
         """Return a copy without the choices that this contract or channel cannot express."""
@@ -122,7 +125,7 @@ def build_further_attempt(company, run, design, scenario, start, started_by):
 
 
 def _attempt(company, run, design, scenario, start, limit):
-    seconds = USUAL_DURATION_S
+    seconds = scenario.seconds
     ending = scenario.ending
     if scenario.term == "time" and limit < inf:
         seconds = limit - start + (EDGE_S if scenario.is_outside else -EDGE_S)
@@ -134,6 +137,7 @@ def _attempt(company, run, design, scenario, start, limit):
     attempt = Attempt(start, seconds, ending, metrics, details=_details(run, design, scenario))
     waits = [EVIDENCE_S for term in ("relative", "after") if term in run.terms.spec]
     waits += [WITHIN_S + EVIDENCE_S] if "followedBy" in run.terms.spec else []
+    waits += [_QUIET_S] if scenario.delay_s else []
     attempt.intent = Intent(scenario.breaks, limit, max(waits, default=0))
     fail_with_error(company, run, attempt)
     if attempt.error and scenario.has_traceback:
@@ -141,6 +145,8 @@ def _attempt(company, run, design, scenario, start, limit):
     _add_phases(attempt, scenario, design)
     if scenario.term == "strict" and scenario.is_outside:
         attempt.reports.append(Report("FAILED", attempt.end))
+    for report in attempt.reports:
+        report.delay = scenario.delay_s
     if design.reports_end:
         del attempt.reports[0]
     return attempt

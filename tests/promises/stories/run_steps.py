@@ -14,6 +14,7 @@ from promises.stories.jobs import PROPAGATION_S
 from promises.stories.run_scenarios import EDGE_S, EVIDENCE_S, USUAL_DURATION_S, RunScenario, build_further_attempt
 
 _NEXT_SLOT_S = 150  # A step waits at most this long for a slot. Otherwise it starts its run by hand.
+_LATE_FAILURE_S = 120  # A later run within this time could make a late failure history.
 _UPSTREAM_SCENARIOS = {
     "just inside": RunScenario(),  # The dependant starts this far from the limit of its term.
     "just outside": RunScenario(),
@@ -52,6 +53,18 @@ def run(player, contract, is_twin=False, member="", upstream="succeeded", has_ga
         yield closed + EDGE_S  # The script would fill the last slot of a schedule that was just removed.
     job.start_now(scenario, **details)
     yield player.now + 2
+    return True
+
+
+def late_failure(player, contract, hours=3):
+    """Report a failure from hours ago, which is still the latest run of a series without a schedule or an action."""
+    job = contract.jobs[0]
+    started_at = player.now - hours * 3_600
+    is_plain = job.series.channel == "canonical" and not (contract.schedule or contract.design.action or contract.role)
+    if not is_plain or contract.terms is None or any(run.due > started_at for run in job.runs):
+        return False
+    job.start(RunScenario("failed", delay_s=hours * 3_600), started_at, started_at, trigger="manual")
+    yield player.now + _LATE_FAILURE_S
     return True
 
 
@@ -276,4 +289,4 @@ def _wait_until_final(player, run):
     return (yield from player.wait_until_shown(run, is_final))
 
 
-STEPS = (run, wait, retry, rerun, reuse_key, excuse, withdraw_excuse, close_run, quarantine, redact)
+STEPS = (run, late_failure, wait, retry, rerun, reuse_key, excuse, withdraw_excuse, close_run, quarantine, redact)

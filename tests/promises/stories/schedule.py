@@ -49,9 +49,9 @@ class Schedule:
             expect["pauses"] = [{"from": since, "until": until}]
         if design.limit == "finishBy":
             expect["finishBy"] = f"{self._local(self._first + design.allowed_s):%H:%M}"
-        if design.has_twins:
+        if design.has_twins and not design.uses_defaults:
             expect["per"] = "series"
-        if design.reports_end:
+        if design.reports_end and not design.uses_defaults:
             expect["reports"] = "end"
         return expect
 

@@ -43,6 +43,7 @@ class Story:
     quiet: str = ""
     forgets_soon: bool = False  # The site remembers a job for a day, and its index keeps one for a week.
     mirror: str = ""  # the kind of a further receiver
+    has_channel_only: bool = False  # The site has no receiver but a Slack bot, which allows the tenant one channel.
     is_replayed: bool = False  # It always gets the checks of order and restart.
     description: str = ""  # why it was saved
 

@@ -52,12 +52,15 @@ _IDLE_NS = 5 * SECOND
 
 def play_day(seed, profile="faults", is_verbose=False):
     """Return the day that was played. The calling process cannot use the product afterwards."""
-    company = draw_company(seed, _BEGIN, _PERIOD, _ROUNDS, profile == "calm")
+    uses_defaults = profile != "calm" and seed % 11 == 4  # No day in `fixed_cases.py` has such a seed.
+    company = draw_company(seed, _BEGIN, _PERIOD, _ROUNDS, profile == "calm", uses_defaults)
     company.faults = draw_faults(company) if profile == "faults" else []
     company.receivers.append(system_receiver())
     if profile != "calm":
         end_some_hung_runs(company)
-    with _installation(company, Setup(company.receivers), is_verbose) as installation:
+    with _installation(
+        company, Setup(company.receivers, channel_tenant=company.channel_tenant), is_verbose
+    ) as installation:
         day = Day(company, installation, installation.folder)
         installation.serve = day.serve
         installation.run(day.connect())
