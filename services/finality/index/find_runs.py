@@ -18,7 +18,7 @@ class RunQuery(NamedTuple):
 
     `since` and `until` are inclusive bounds on `StoredRun.began`. Each of `labels` is `name=value`.
 
-    If `outcomes` is set, only runs with one of them match, where "" means open.
+    If `outcomes` is set, only runs with one of them match, where "" means open. It applies only with `contract`.
     If `member` is set, only the runs of the series whose member
     overlaps it match; it cannot be combined with `labels`. `tie` orders that member's runs that have the same time.
     """

@@ -19,3 +19,4 @@ class ContractHistory(NamedTuple):
     changes: Mapping[tuple[str, str], Sequence[ContractChange]]
     last: tuple[int, int] = (1, 0)
     partitions: int = 0  # of the site
+    version_7_since: int = 0  # when the site switched to that fold version, in ns UTC, or `NEVER`

@@ -10,6 +10,7 @@ from contextlib import contextmanager
 
 import msgspec
 
+from finality.calendar.days_off import NEVER
 from finality.core.log.commands import CommandRecord
 from finality.site.audit.control_tail import ControlTail, GivenCommand
 from finality.site.contract_changes import ContractChange, ContractHistory
@@ -36,6 +37,7 @@ class _Progress:
     def __init__(self) -> None:
         self.last: dict[tuple[str, str], CommandRecord] = {}
         self.all: list[tuple[tuple[str, str], GivenCommand]] = []
+        self.version_7_since = NEVER
         self._tail = ControlTail()
 
     def advance(self, site: OpenSite) -> None:
@@ -44,11 +46,14 @@ class _Progress:
         if self._tail.was_replaced:
             self.last = {}
             self.all = []
+            self.version_7_since = NEVER
         elif commands:
             self.last = dict(self.last)  # Callers still hold the earlier one.
         for given in commands:
             if given.is_forced:  # After a forced failover, the contracts that still apply are sent again.
                 self.last = {}
+            if given.command.op == "fold" and given.command.fold >= 7:
+                self.version_7_since = min(self.version_7_since, given.at * 10**6)
             if place := contract_of(given.command):
                 self.last[place] = given.command
                 self.all.append((place, given))
@@ -89,7 +94,8 @@ def contract_history(site: OpenSite, upto: tuple[int, int] | None = None) -> Con
             if upto is None or (command.epoch, command.number) <= upto:
                 changes.setdefault(place, []).append(ContractChange(at * 10**6, bytes(command.document)))
                 last = (command.epoch, command.number)
-    return ContractHistory(changes, last, site.genesis.partitions)
+        switched_ns = 0 if site.genesis.fold_version >= 7 else progress.version_7_since
+    return ContractHistory(changes, last, site.genesis.partitions, switched_ns)
 
 
 @contextmanager

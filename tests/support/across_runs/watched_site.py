@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import json
 from bisect import bisect_left
 from functools import partial
 from types import SimpleNamespace
 
 from finality.api.http.series_responses import series_page
+from finality.calendar.days_off import NEVER
 from finality.core.contracts.contract_set import ContractSet
 from finality.core.log.genesis import FOLD_VERSION, Parameters
 from finality.core.names import Names
@@ -20,6 +22,7 @@ from finality.features.series.overview import Overview, Selection
 from finality.features.series.retirement_and_excuse_expiry import end_retirements
 from finality.features.series.settings_lookup import Registry
 from finality.index.find_series import SeriesQuery
+from finality.site.contract_changes import ContractChange, ContractHistory
 from support.across_runs.dependent_runs import MINUTE, SECOND, run
 from support.across_runs.indexed_site import IndexedSite
 from support.api.alert_case import AlertCase
@@ -37,6 +40,7 @@ class WatchedSite(IndexedSite):
         self.kafka, self.names, self.genesis = None, Names(), SimpleNamespace(partitions=1, parameters=Parameters())
         self.case = AlertCase("webhook")
         self._count = 0
+        self._version_7_since = 0 if fold >= 7 else NEVER
         self.removed_at = 0  # the time at which alerting considers all contracts removed
         self._stored = []  # the time of each input record
         self.tick(MIDNIGHT)
@@ -70,8 +74,18 @@ class WatchedSite(IndexedSite):
         self._rereads = rereads
         series = SeriesSlots(self.jobs, self.registry)
         self.schedules = checker.ScheduleChecker(self, self.case.kept, self, jobs=self.jobs, series=series)
-        self.schedules.watch(self._contracts)
-        self._hung_runs = HungRuns(self.jobs, self, self.schedules.send)
+        self._watch()
+        self._hung_runs = HungRuns(self.jobs, self, self.schedules)
+
+    def apply(self, contract):
+        """Apply a further contract."""
+        self._contracts.append(contract)
+        self.parts[0].command(op="contract", document=json.loads(contract.document))
+        self._watch()
+
+    def _watch(self):
+        changes = {(one.tenant, one.name): [ContractChange(0, one.document)] for one in self._contracts}
+        self.schedules.watch(self._contracts, ContractHistory(changes, version_7_since=self._version_7_since))
 
     def start(self, name, instance="prod", **fields):
         self._count += 1

@@ -16,6 +16,7 @@ from finality.core.contracts.quantity import parse_bounds, parse_duration
 from finality.core.plurals import counted
 from finality.features.contracts.schedule_terms import shortest_gap
 from finality.features.contracts.written_form import document_of
+from finality.features.schedules.companions import expects_companions
 
 _DEFAULTS = Spec()
 
@@ -41,7 +42,9 @@ def sentences_of(
         found.notices.extend(_schedule(spec.expect))
     _add_failed(found, spec, hidden_failure)
     _add_unfinished(found, spec, has_starts)
-    _add_missing(found, spec)
+    _add_missing(found, spec, has_starts)
+    if expects_companions(contract):
+        found.notices.append("Selected series that have run together twice in a row must each run every time.")
     for part in (_members, _requirements, _other_runs, _responses, _events):
         found.notices.extend(part(spec))
     if with_profile:
@@ -132,7 +135,7 @@ def _add_unfinished(found: Sentences, spec: Spec, has_starts: bool) -> None:
         found.notices.append(f"A run must have ended {limit}.")
 
 
-def _add_missing(found: Sentences, spec: Spec) -> None:
+def _add_missing(found: Sentences, spec: Spec, has_starts: bool) -> None:
     expect = spec.expect
     if expect is None:
         found.blind_spots.append("It cannot notice a run that never starts. Add a schedule as expect.cron.")
@@ -148,6 +151,12 @@ def _add_missing(found: Sentences, spec: Spec) -> None:
         when = f"by {expect.finish_by}" if expect.finish_by else f"{wait} after it was due"
         found.notices.append(f"It notices a missing run, if none has ended {when}.")
         found.notices.append(f"A run that does report its start may start {expect.grace} late.")
+    elif expect.reports is None and not has_starts:
+        limit = "its time limit has passed or " * bool(expect.finish_by or spec.deadline not in (None, "none"))
+        found.notices.append(
+            f"It notices a missing run, if no end is reported when {limit}the next one is due, "
+            f"but not before a grace of {expect.grace}."
+        )
     elif (gap := shortest_gap(expect)) and parse_duration(expect.grace) / 1e9 >= gap:
         found.notices.append(f"It notices when runs stop coming, after a grace of {expect.grace}.")
         found.blind_spots.append(

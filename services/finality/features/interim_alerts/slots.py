@@ -79,6 +79,9 @@ class _SlotsWithoutHistory(SeriesSlots):
             self._approved.add(event["job"])
         return event
 
+    def retire_if_silent(self, tenant: str, name: str, now_ns: int) -> None:
+        """Do nothing, because every series looks silent in an incomplete index."""
+
 
 class _ApprovedEvents(OwnEvents):
     """Sends only the events of the jobs in `approved`."""

@@ -110,6 +110,11 @@ class ScheduleChecker:
         return self._shared.unjudged
 
     @property
+    def version_7_since(self) -> int:
+        """See `Surroundings`."""
+        return self._shared.version_7_since
+
+    @property
     def is_behind(self) -> bool:
         """Whether an event or a schedule checkpoint is still to be written."""
         return bool(self._shared.unsent or self._unsaved)
@@ -130,6 +135,7 @@ class ScheduleChecker:
         `contracts` are all applied contracts, and `history` must be at least as new as they are.
         """
         now_ns = self._clock.wall_ns()
+        self._shared.version_7_since = history.version_7_since if history else 0
         watched = (list(contracts), history.last if history else None)
         is_same = watched == self._watched and (self._runs is not None or not self._schedules)
         is_same = is_same and all(map(self._failed.is_waiting, self._dropped))

@@ -3,12 +3,14 @@
 Any one run fills a slot. But series that have filled two slots in a row together are companions, and each of them is
 then expected in every slot that another series fills. A new series takes the place of the missing one with the most
 similar name, so that a version in a name causes no miss. A series is dropped after 7 days and three slots
-without a run. A late report makes the last slots count as if it had been punctual.
+without a run. One that is replaced after it has missed a slot is kept until then too, so that its alert ends. A late
+report makes the last slots count as if it had been punctual.
 """
 
 from __future__ import annotations
 
 import re
+from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 from difflib import get_close_matches
@@ -26,6 +28,7 @@ from finality.index.series_members import SILENCE, SILENT_SLOTS
 
 _MAX_NAME_BYTES = 400_000  # The names of a contract's series are stored in one record.
 _MAX_REVISED = 10  # A late report can change this many decided slots.
+_NEIGHBOURS = 10  # A new name is compared with this many on each side in sorted order, to bound the cost.
 
 
 def expects_companions(contract: Contract) -> bool:
@@ -42,7 +45,10 @@ def is_wide(pattern: Glob) -> bool:
 
 
 class Companions(Timetable):
-    """Adds the missing companions of a filled slot to the misses. `owners` is what `notes` has returned."""
+    """Adds the missing companions of a filled slot to the misses. `owners` is what `notes` has returned.
+
+    Only slots from the time `counts_from` on make companions.
+    """
 
     def __init__(self, contract: Contract, upto: int, owners: Iterable[OwnerNote] = ()) -> None:
         super().__init__(contract, upto)
@@ -53,10 +59,19 @@ class Companions(Timetable):
         self._reported: defaultdict[int, set[str]] = defaultdict(set)
         self._has_late_report = False
         self._aged: list[str] = []
+        self.counts_from = 0
 
     def notes(self) -> tuple[OwnerNote, ...]:
         """Return the expected series, and those of the last filled slot, for the checkpoint."""
         return tuple(self._known.values())
+
+    def retire(self, owner: Owner) -> None:
+        """Stop expecting runs of a series, even if a late report has the last slots checked again."""
+        for names in (self._known, self._settled[1], *self._decided.values()):
+            names.pop(owner.key[0], None)
+        for present in self._present.values():
+            present.pop(owner.key[0], None)
+        self.is_changed = True
 
     def take_aged(self) -> list[str]:
         """Return and forget the series that were dropped for their silence."""
@@ -84,7 +99,8 @@ class Companions(Timetable):
             self._decided = {}
         for slot in sorted(slot for slot in self._present.keys() - self._decided.keys() if slot <= self.upto):
             reported = self._reported[slot]
-            missing = [owner for owner in self._missing(slot, self._present[slot]) if owner.key[0] not in reported]
+            absent = self._missing(slot, self._present[slot]) if slot >= self.counts_from else []
+            missing = [owner for owner in absent if owner.key[0] not in reported]
             found += [(slot, owner) for owner in missing if slot - self.grace > blind_until]
             reported.update(owner.key[0] for owner in missing)
             self._decided[slot] = self._known
@@ -110,10 +126,15 @@ class Companions(Timetable):
 
     def _missing(self, slot: int, present: dict[str, Owner]) -> list[Owner]:
         known = self._known
-        absent = {name: note for name, note in known.items() if note.since and name not in present}
+        absent = {name: note for name, note in known.items() if name not in present}
+        expected = sorted(name for name, note in absent.items() if note.since)
         for name in sorted(present.keys() - known.keys()):
-            for replaced in get_close_matches(name, absent, 1, 0.0):
-                del absent[replaced]
+            at = bisect_left(expected, name)
+            for replaced in get_close_matches(name, expected[max(at - _NEIGHBOURS, 0) : at + _NEIGHBOURS], 1, 0.0):
+                expected.remove(replaced)
+                absent[replaced] = absent[replaced]._replace(since=0)
+        previous = max((note.last for note in known.values()), default=0)
+        absent = {name: note for name, note in absent.items() if note.since or note.last < previous}
         aged = [name for name, note in absent.items() if self._has_aged(note, slot)]
         self._aged += aged
         absent = {name: note for name, note in absent.items() if name not in aged}
@@ -127,7 +148,7 @@ class Companions(Timetable):
             if (room := room - len(ascii(owner))) > 0:
                 self._known[name] = OwnerNote(owner, slot_ms, (before and before.since) or slot_ms * bool(is_expected))
         self.is_changed = True
-        return [note.owner for note in absent.values()]
+        return [note.owner for note in absent.values() if note.since]
 
     def _has_aged(self, note: OwnerNote, slot: int) -> bool:
         last = note.last * NS_PER_MS

@@ -62,7 +62,8 @@ class Surroundings:
     """The dependencies of `ScheduleChecker`, and the state that the schedules of all contracts share.
 
     `unsent` holds the events that the checker has yet to send, and `unjudged` counts the slots that could not be
-    judged.
+    judged. Companions and implied time limits apply from `version_7_since`, because an older fold would start actions
+    for the former and ignore the latter.
     """
 
     notes: Followed
@@ -73,6 +74,7 @@ class Surroundings:
     versions: ContractVersions = field(default_factory=ContractVersions)
     unsent: list[dict[str, Any]] = field(default_factory=list)
     unjudged: int = 0
+    version_7_since: int = NEVER
 
 
 class ContractSchedule:
@@ -120,7 +122,7 @@ class ContractSchedule:
     def update_owners(self, is_new_version: bool) -> None:
         """Learn from the stored runs whether they report starts.
 
-        Under `per: series`, also add the series that have run before, and drop those that another contract selects.
+        Drop the expected series that another contract selects. Under `per: series`, add those that have run before.
         """
         period = self.periods.all[-1]
         timetable = period.timetable
@@ -128,10 +130,10 @@ class ContractSchedule:
             with suppress(Retry):
                 for run in latest_runs(self._shared.jobs, timetable.contract):
                     timetable.starts.learn(run)
-        if not isinstance(timetable, PerSeries) or period.until != NEVER:
+        if not isinstance(timetable, PerSeries | Companions) or period.until != NEVER:
             return
         aliases = self._follow_renames()
-        if is_new_version:
+        if is_new_version and isinstance(timetable, PerSeries):
             timetable.enrol_stored(list(self._stored_runs(timetable)))
         for note in timetable.notes():
             owners = map(note.owner.named, aliases.names(self.place[0], note.owner.key[0]))
@@ -392,6 +394,8 @@ class ContractSchedule:
     def _decide(self, period: Period, complete_until: int, ticks: Completeness, blind_until: int) -> int:
         timetable = period.timetable
         interval_start = timetable.since
+        if isinstance(timetable, Companions):
+            timetable.counts_from = self._shared.version_7_since
         closed_until = min(complete_until, period.withdrawn_at)
         empty = [miss for miss in timetable.misses(closed_until, blind_until) if miss[0] <= period.until]
         stored_runs = partial(self._stored_runs, timetable)

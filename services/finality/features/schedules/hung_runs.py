@@ -6,8 +6,9 @@ passes, which costs nothing for a run that ends in time. The fold then treats it
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from functools import cache
 from typing import Any
 
 from finality.calendar.compiled import schedule_of
@@ -19,6 +20,7 @@ from finality.core.contracts.schedule_fields import TIME_LIMIT_METRIC
 from finality.core.event import ENDED, TRIGGER, UNSCHEDULED
 from finality.core.interfaces import Clock
 from finality.core.jobs.entry_flags import HISTORY
+from finality.features.schedules.checker import ScheduleChecker
 from finality.features.schedules.slot_assignment import slots_for
 from finality.features.schedules.started_runs import WAITING, is_rerun
 from finality.index.find_runs import RunQuery
@@ -28,7 +30,7 @@ from finality.index.series_members import is_placeholder_key
 
 CHECK_S = 300.0
 _LEAD_NS = 15 * NS_PER_MINUTE  # The limit is sent this long before it passes.
-_MAX_RUNS = 1_000  # the open runs of a contract, and the successes of a series, that one check reads
+_MAX_RUNS = 1_000  # the open runs of a contract, and the runs of a series, that one check reads
 
 
 def time_limit_event(
@@ -52,27 +54,29 @@ def time_limit_event(
 
 
 class HungRuns:
-    """Finds such runs in the job index. `send` queues an event for the input log."""
+    """Finds such runs in the job index. `schedules` sends the events."""
 
-    def __init__(self, jobs: IndexReader, clock: Clock, send: Callable[[dict[str, Any]], None]) -> None:
+    def __init__(self, jobs: IndexReader, clock: Clock, schedules: ScheduleChecker) -> None:
         self._jobs = jobs
         self._clock = clock
-        self._send = send
+        self._schedules = schedules
         self._sent: set[str] = set()
 
     def check(self, contracts: Iterable[Contract]) -> Iterator[None]:
         """Send the limits that pass soon. This yields after each contract."""
         soon_ns = self._clock.wall_ns() + _LEAD_NS
+        since_ns = self._schedules.version_7_since
+        longest_success_ns = cache(self._longest_success_ns)
         still_open: set[str] = set()
         for contract in (one for one in contracts if one.implies_time_limit):
             query = RunQuery(contract.tenant, _MAX_RUNS, contract=contract.name, outcomes=("",), newest_first=True)
-            runs = [row.run for row in self._jobs.runs(query._replace(until=soon_ns - NS_PER_DAY))]
+            runs = [row.run for row in self._jobs.runs(query._replace(since=since_ns, until=soon_ns - NS_PER_DAY))]
             still_open.update(run.job for run in runs)
             with suppress(ScheduleError):  # The schedule checker reports it.
                 for run in filter(self._needs_limit, runs):
-                    times = (run.created_ns, run.began, run.slot_ns, self._longest_success_ns(run))
+                    times = (run.created_ns, run.began, run.slot_ns, longest_success_ns(run.tenant, run.group))
                     if (found := time_limit_event(contract, run.job, *times)) is not None and found[0] <= soon_ns:
-                        self._send(found[1])
+                        self._schedules.send(found[1])
                         self._sent.add(run.job)
             yield
         self._sent &= still_open
@@ -83,7 +87,7 @@ class HungRuns:
         is_settled = run.job in self._sent or run.miss or run.phase in ENDED or HISTORY in run.marks
         return is_scheduled and has_started and not is_settled and not is_placeholder_key(run.job)
 
-    def _longest_success_ns(self, run: StoredRun) -> int:
-        query = RunQuery(run.tenant, _MAX_RUNS, run.group, run.contract[0], outcomes=("SATISFIED",), newest_first=True)
-        successes = [row.run for row in self._jobs.runs(query)]
+    def _longest_success_ns(self, tenant: str, series: str) -> int:
+        rows = self._jobs.runs(RunQuery(tenant, _MAX_RUNS, series, newest_first=True)) if series else []
+        successes = [row.run for row in rows if row.run.phase == "SUCCEEDED"]
         return max(((one.reported_end_ns or one.began) - one.began for one in successes), default=0)

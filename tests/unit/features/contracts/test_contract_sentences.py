@@ -169,3 +169,17 @@ def test_the_written_form_of_a_contract_round_trips(path):
 
 def test_a_contract_that_accepts_failures_does_not_claim_to_notice_them():
     assert "It notices a run that fails." not in sentences_of(compiled({"targetState": {"phase": "FAILED"}})).notices
+
+
+@pytest.mark.parametrize(
+    ("series", "more", "expected"), [("db.*", {}, True), ("db", {}, False), ("db.*", {"per": "contract"}, False)]
+)
+def test_a_schedule_on_a_pattern_describes_its_companions(series, more, expected):
+    contract = compiled({"selector": {"series": series}, "expect": {"cron": "0 2 * * *"} | more})
+    assert ("have run together" in str(sentences_of(contract).notices)) == expected
+
+
+def test_a_job_without_starts_is_not_said_to_be_missed_after_its_grace():
+    notices = str(sentences_of(compiled({"expect": {"cron": "0 2 * * *"}}), has_starts=False).notices)
+    assert "if no end is reported when the next one is due" in notices
+    assert "has not started" not in notices

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import pytest
 
-from support.across_runs.dependent_runs import MINUTE
+from finality.features.interim_alerts.slots import _SlotsWithoutHistory
+from support.across_runs.dependent_runs import MINUTE, contract
 from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT
 
 NIGHTLY = {"cron": "0 2 * * *", "grace": "15m"}
 DUMPS = {"selector": {"series": "db.*"}, "expect": NIGHTLY}
 
 
-def play_nights(site, nights):
-    for day, names in enumerate(nights):
+def play_nights(site, nights, first_day=0):
+    for day, names in enumerate(nights, first_day):
         site.until(MIDNIGHT + day * DAY + 2 * HOUR)
         for name in names:
             site.run("dump", series=f"db.{name}")
@@ -58,6 +59,51 @@ def test_only_a_stated_expectation_starts_an_action(watched, per, starts_action)
     assert (miss.get("outcome") != "VIOLATED") == starts_action
 
 
+def test_a_companion_that_is_replaced_after_a_miss_is_retired_too(watched):
+    site = watched(db=DUMPS)
+    play_nights(site, ["ab", "ab", "a", *["ac"] * 8])
+    assert site.missed() == [("db.b", 2)]
+    assert site.registry.current_break("default", "db.b", site.jobs).kind == "retired"
+
+
+def test_an_incomplete_index_retires_no_series(watched):
+    site = watched(db=DUMPS)
+    play_nights(site, ["b"])
+    _SlotsWithoutHistory(site.jobs, site.registry, set()).retire_if_silent("default", "db.b", site.time + 8 * DAY)
+    assert site.registry.current_break("default", "db.b", site.jobs) is None
+
+
+def test_a_companion_that_gets_its_own_contract_is_no_longer_expected(watched):
+    site = watched(db=DUMPS)
+    play_nights(site, ["ab", "ab"])
+    yearly = {"selector": {"series": "db.b"}, "expect": {"cron": "0 2 1 1 *"}, "settle": "none"}
+    site.apply(contract("yearly", yearly))
+    play_nights(site, ["a"], 2)
+    assert site.missed() == []
+
+
+def test_a_punctual_companion_that_is_reported_late_is_no_miss(watched):
+    site = watched(db=DUMPS)
+    play_nights(site, ["ab", "ab", "a"])
+    assert site.series("db.b").status != "ok"
+    start = MIDNIGHT + 2 * DAY + 2 * HOUR + MINUTE
+    event = {"job": "default/canonical/prod/run/late", "name": "dump", "series": "db.b", "start": str(start)}
+    site.end(event, at=str(start + MINUTE), end=str(start + MINUTE))
+    site.wait(5 * MINUTE)
+    assert site.series("db.b").status == "ok"
+
+
+@pytest.mark.parametrize("fold", [6])
+def test_nothing_is_inferred_while_the_switch_is_postponed(watched, fold):
+    """Fold version 6 would start an action for the companion, and would ignore the limit."""
+    site = watched(db=DUMPS)
+    site.until(MIDNIGHT + 2 * HOUR)
+    site.start("dump", series="db.c")
+    play_nights(site, ["ab", "ab", "a"], 1)
+    assert [day for name, day in site.missed() if name == "db.b"] == []
+    assert not any(b"finality.time_limit" in value for _, _, value in site.log)
+
+
 def is_overdue(site, started):
     return "OVERDUE" in site.jobs.job(started["job"]).run.marks
 
@@ -87,6 +133,17 @@ def test_a_daily_job_that_has_taken_30_hours_gets_twice_that(watched):
     wait_in_steps(site, 59)
     assert not is_overdue(site, started)
     wait_in_steps(site, 2)
+    assert is_overdue(site, started)
+
+
+def test_a_run_that_was_killed_after_days_does_not_extend_the_limit(watched):
+    site = watched(dump={"expect": NIGHTLY})
+    before = MIDNIGHT - 5 * DAY + 2 * HOUR
+    killed = str(before + 4 * DAY)
+    site.end(site.start("dump") | {"start": str(before)}, "FAILED", at=killed, end=killed)
+    site.until(MIDNIGHT + 2 * HOUR)
+    started = site.start("dump")
+    wait_in_steps(site, 25)
     assert is_overdue(site, started)
 
 
