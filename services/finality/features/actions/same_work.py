@@ -50,11 +50,13 @@ def work_names(spec: Spec, filled: Callable[[str], str] = str) -> list[str] | No
 def is_same_work(names: Iterable[str], kind: str, own: Sequence[str]) -> bool:
     """Whether a run of this kind, with the name and series in `own`, is the work that has one of these names.
 
-    A run from OpenLineage is named NAMESPACE.DAG, and a task's name continues with its own ID.
+    A run from OpenLineage is named NAMESPACE.DAG, and a task's name continues with its own ID. The series of a
+    Kubernetes Job is NAMESPACE/NAME, with the name of its CronJob or its `generateName`.
     """
     if kind == "task":
         return any(f".{name}." in f".{text}" for name in names if name for text in own)
-    return any(text == name or (kind == "run" and text.endswith(f".{name}")) for name in names if name for text in own)
+    separator = "." if kind == "run" else "/"
+    return any(f"{separator}{text}".endswith(f"{separator}{name}") for name in names if name for text in own)
 
 
 def _script_names(words: Sequence[str]) -> list[str]:

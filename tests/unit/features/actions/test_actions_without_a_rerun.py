@@ -65,3 +65,11 @@ def test_an_omitted_rerun_is_true_only_for_the_same_work(tmp_path, spec, kind, n
     action = action_of("{" + spec.replace("FOLDER", str(tmp_path)) + "}")
     order = Order("again", 1, ("c", "v"), "1", "id", f"acme/source/prod/{kind}/1", "1", name=name)
     assert is_rerun(action.spec, order) == wanted
+
+
+@pytest.mark.parametrize(("series", "wanted"), [("prod/backup", True), ("prod/db-backup", False)])
+def test_a_manifest_repeats_the_cronjob_of_its_name(series, wanted):
+    action = action_of("{kubernetes: {job: {metadata: {generateName: backup-}}}}")
+    job = "acme/kubernetes/prod/job/1"
+    order = Order("again", 1, ("c", "v"), "1", "id", job, "1", name="backup-29000000", series=series)
+    assert is_rerun(action.spec, order) == wanted

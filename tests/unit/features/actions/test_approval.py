@@ -19,6 +19,7 @@ from finality.api.operations.actions import decide_action_request
 from finality.api.operations.caller import Caller
 from finality.cli import actions as commands
 from finality.core.errors import DependencyError, Forbidden, UsageError
+from finality.core.log.genesis import FOLD_VERSION
 from finality.core.notes import note_key
 from finality.features.actions.executor_loop import Executor
 from finality.features.actions.known_actions import KnownAction, KnownActions, actions_in
@@ -136,7 +137,7 @@ def test_applying_a_contract_warns_of_an_action_that_cannot_run(
     monkeypatch: pytest.MonkeyPatch, action: str, known: KnownActions | None, warning: str
 ) -> None:
     monkeypatch.setattr(admission, "actions_at", lambda site: known)
-    site: Any = None
+    site: Any = SimpleNamespace(genesis=SimpleNamespace(fold_version=FOLD_VERSION))
     found = admission.admit(site, contract({"compensations": [{"on": "VIOLATED", "action": action}]}), [])
     assert [warning in fault.render() for fault in found] == ([True] if warning else [])
 
