@@ -6,6 +6,9 @@ from contextlib import closing
 
 from confluent_kafka import Producer
 
+from finality.features.self_monitoring.new_dead_letters import NewDeadLetters
+from finality.settings import load_context
+from finality.site.open_site import open_site
 from serve.local_site import home_of, local_site
 from support.command import finality
 from support.waiting import until
@@ -36,3 +39,9 @@ def test_the_first_channel_is_the_last_resort(tmp_path):
         (alert,) = [message.text for message in channel if "were rejected" in message.text]
         assert "finality.raw.canonical" in alert
         assert site.get("summary")["not_told"] == ""
+
+        context = load_context(str(home_of(folder) / "context.toml"))
+        for minutes, names in ((30, ["DEAD_LETTERS"]), (70, [])):  # A monitor starts so much later.
+            later_ms = time.time_ns() // 10**6 + minutes * 60_000
+            found = NewDeadLetters(later_ms).check(open_site(context, "primary"), later_ms)
+            assert [problem.name for problem in found] == names

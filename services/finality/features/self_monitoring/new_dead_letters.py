@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from finality.clock import NS_PER_MS
 from finality.core.results.dead_letter import Letter, letter_of, ways_out
 from finality.features.alerts.notification import moment
 from finality.features.self_monitoring.problem_grouping import MonitorProblem
 from finality.kafka.client.read_to_end import end_offsets, offsets_at, read_to_end
 from finality.kafka.replay_dead_letters import source_topics
+from finality.site.contract_commands import contract_history
 from finality.site.open_site import OpenSite
 
 _LOOK_BACK_MS = 60_000  # Ingest can start before the monitor.
@@ -15,10 +17,14 @@ _MAX_RECORDS = 1_000  # One check reads at most the newest of these in each part
 
 
 class NewDeadLetters:
-    """Follows the dead-letter topic from `now_ms` on. It ignores the dead letters that need no repair."""
+    """Follows the dead-letter topic, and ignores the dead letters that need no repair.
+
+    It begins an hour back, so that a restart neither misses an alert nor ends one. An upgraded site goes back only to
+    its switch to fold version 7, so that it announces nothing from before the upgrade.
+    """
 
     def __init__(self, now_ms: int) -> None:
-        self._read_until_ms = now_ms - _LOOK_BACK_MS
+        self._started_ms = now_ms - _LOOK_BACK_MS
         self._topic = ""
         self._next: dict[int, int] = {}  # by partition
         self._latest: dict[str, tuple[int, MonitorProblem]] = {}  # by the ID of the source topic, with the time in ms
@@ -28,7 +34,8 @@ class NewDeadLetters:
         topic = site.names.topic("dead-letters")
         ends = end_offsets(site.kafka, topic, range(site.genesis.partitions), "read_committed")
         if topic != self._topic:
-            self._next = offsets_at(site.kafka, topic, ends, max(self._read_until_ms, now_ms - _OPEN_MS))
+            since_ms = min(self._started_ms, contract_history(site).version_7_since // NS_PER_MS)
+            self._next = offsets_at(site.kafka, topic, ends, max(since_ms, now_ms - _OPEN_MS))
             self._topic = topic
         found: dict[str, Letter] = {}
         for partition, end in ends.items():
@@ -41,7 +48,6 @@ class NewDeadLetters:
             problem = self._latest[ident][1] if ident in self._latest else _problem(names.get(ident), ident, letter)
             self._latest[ident] = (now_ms, problem)
         self._next = ends
-        self._read_until_ms = now_ms
         self._latest = {ident: row for ident, row in self._latest.items() if now_ms - row[0] < _OPEN_MS}
         return [problem for _, problem in self._latest.values()]
 
