@@ -64,6 +64,7 @@ class WatchedSite(IndexedSite):
             lambda _, name, __: named[name],
             lambda end, at: at - end > 3_600_000,
             clock=self,
+            applied=lambda: self._contracts,
             removed_at=lambda tenant, name: self.removed_at,
         )
         self.problems.begin(1)

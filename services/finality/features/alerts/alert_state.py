@@ -35,7 +35,7 @@ _NAME = 120
 _TEXT = 300
 _LINK = re.compile(r"https?://[!#-;=?-\[\]-_a-z~]{1,1016}")  # nothing that could end a link in a chat message
 _OPEN_ATTEMPT = re.compile(r"^(?:its rerun|a further attempt) is still (?:running|open beyond its time limit)(?:; |$)")
-_FOR_PEOPLE = ("zone", "gist", "downstream", "wordings")
+_FOR_PEOPLE = ("zone", "gist", "downstream", "wordings", "recovered_on")
 UNFINISHED = "had not finished"  # describes an upstream run that is still open
 ANY_CONTRACT = "*"  # of a summary; no contract can have this name
 
@@ -73,11 +73,16 @@ class BrokenJob(msgspec.Struct, frozen=True, omit_defaults=True):
     gist: str = ""
     downstream: str = ""
     wordings: dict[str, Wording] = {}
+    recovered_on: str = ""  # The host of the success that ended its miss, if that is known.
 
     def in_zone(self, zone: str) -> BrokenJob:
         """Return the job with the times of its texts in this zone."""
         texts = {field: _cut(written(wording, zone), _TEXT) for field, wording in self.wordings.items()}
         return msgspec.structs.replace(self, **texts) if texts else self
+
+    def with_recovery_on(self, host: str) -> BrokenJob:
+        """Return the job with the host of the success that has ended its miss."""
+        return msgspec.structs.replace(self, recovered_on=_cut(host, _NAME))
 
     def without_open_attempt(self) -> BrokenJob:
         """Return the job without the remark that a further attempt is open, for when that attempt has ended."""

@@ -78,7 +78,8 @@ def notifications_of(
         text = f"This run is a part of {run.parent}, which alerts in its place if spark-submit fails."
         return JobNotifications(run.job, run.miss, text, [])
     cursor = MARKS.get(notes, str(partition), now_ns)
-    row = _unrecorded(run, cursor is not None and position <= cursor.number, max_age)
+    is_processed = cursor is not None and position <= cursor.number and run.job not in cursor.retries
+    row = _unrecorded(run, is_processed, max_age)
     if row.state == "unknown" and (dismissal := Registry(notes, lambda: now_ns).dismissal(run)):
         row = Notification(state="silenced", text=f"No notification is due, because {dismissal}.")
     return JobNotifications(run.job, run.miss, "This run missed its contract.", [row])
@@ -92,7 +93,7 @@ def _unrecorded(run: StoredRun, is_processed: bool, max_age: str) -> Notificatio
         reason = f"it was imported as history, or had ended more than {max_age} before it arrived"
         return Notification(state="history", text=f"No one was notified, because {reason}.")
     if not is_processed:
-        text = "Finality has not processed it yet. If that lasts, run 'finality site status'."
+        text = "Finality has not processed it yet. If that lasts for minutes, run 'finality site status'."
         return Notification(state="pending", text=text)
     reasons = f"predates the validator, has been over for 7 days, or exceeded the tenant's {MAX_MISSES:,} receipts"
     return Notification(state="unknown", text=f"No receipt is stored. The run {reasons}.")

@@ -200,7 +200,7 @@ class AlertNotification(NamedTuple):
         count = self.affected_count - (len(self.affected) - len(others))
         budgets = [f"{name}: {text}" for name, text in zip(self.budgets, self.budget_figures, strict=False)]
         is_one_run = self.subject is not None and not self.is_summary and self.cause not in (*NOTICES, "BUDGET")
-        rows = dict(self.subject.place) if self.subject and is_one_run else {}
+        rows = self._place_of(self.subject) if self.subject and is_one_run else {}
         rows["Tenant"] = self.tenant if self.other_tenants else ""
         rows["Affects" if self.is_open else "Affected"] = _listed(others, count)
         rows["Other tenants affected"] = _listed(self.other_tenants, len(self.other_tenants))
@@ -211,6 +211,14 @@ class AlertNotification(NamedTuple):
         rows["Reason"] = self.dismissal
         rows["Since then"] = _RELAPSED if self.has_relapsed and self.is_local else ""
         return [(label, text) for label, text in rows.items() if text]
+
+    def _place_of(self, job: BrokenJob) -> dict[str, str]:
+        """Return the rows that say where a job ran. In a recovery, "Host" is only a host that has succeeded."""
+        rows = dict(job.place)
+        if not self.is_good or self.cause not in ENDINGS or job.recovered_on == job.host:
+            return rows
+        failed_on = job.host if job.recovered_on or self.describes_failure else ""
+        return {"Succeeded on": job.recovered_on, "Failed on": failed_on} | rows | {"Host": ""}
 
     @property
     def is_summary(self) -> bool:

@@ -38,4 +38,4 @@ def _shown(job: BrokenJob, notes: Notes, now_ms: int) -> BrokenJob:
     if REDACTIONS.get(notes, job.job, now_ms * 10**6) is None:
         return job
     wordings = {field: wording for field, wording in job.wordings.items() if field != "message"}
-    return replace(job, message=job.message and REDACTED, url="", host="", wordings=wordings)
+    return replace(job, message=job.message and REDACTED, url="", host="", recovered_on="", wordings=wordings)

@@ -57,6 +57,34 @@ def test_a_failed_run_shows_its_host_and_omits_implied_requirements(watched):
     assert [text.splitlines() for text in texts] == [[*lines, "Open in Finality"]]
 
 
+@pytest.mark.parametrize("is_same_run", [False, True])
+@pytest.mark.parametrize(
+    ("host", "rows"), [("web1", ["Host: web1"]), ("web2", ["Succeeded on: web2", "Failed on: web1"])]
+)
+def test_a_recovery_names_the_host_that_succeeded(watched, is_same_run, host, rows):
+    site = watched(load={"alerts": {"groupBy": "series"}})
+    texts = add_slack(site)
+    failed = site.run("load", "FAILED", "default", attempt=1, labels={"host": "web1", "finality.ping": "true"})
+    sent(site)
+    again = {"job": failed.job, "attempt": 2} if is_same_run else {"job": f"{failed.job}-next"}
+    site.end({"name": "load", "start": str(site.time), "labels": {"host": host, "finality.ping": "true"}} | again)
+    sent(site)
+    title, *lines = texts[-1].splitlines()
+    assert title.endswith("load (default) is OK again")
+    assert lines == [*rows, "Open in Finality"]
+
+
+def test_a_recovery_names_no_host_if_the_success_reported_none(watched):
+    site = watched(load={"alerts": {"groupBy": "series"}})
+    texts = add_slack(site)
+    site.run("load", "FAILED", labels={"host": "web1"})
+    sent(site)
+    site.run("load")
+    sent(site)
+    assert "is OK again" in texts[-1]
+    assert "web1" not in texts[-1]
+
+
 def test_a_missed_slot_omits_implied_requirements(watched):
     site = watched(load=ROWS | {"limits": {"runTime": "10m"}, "expect": {"cron": "0 3 * * *", "grace": "90s"}})
     texts = add_slack(site)

@@ -98,7 +98,9 @@ class Outbox:
                     known.revise(miss)
                 self._touch(known)
                 if miss.end_reason and not known.end_reason:
-                    self.end([known], miss.end_reason, now_ms, miss.recovered_at, miss.recovered_by)
+                    self.end(
+                        [known], miss.end_reason, now_ms, miss.recovered_at, miss.recovered_by, miss.run.recovered_on
+                    )
             return
         earlier = self.alerts.get(grouping.own_alert(miss))
         name = short_name(miss.run.job)
@@ -176,20 +178,25 @@ class Outbox:
             self.misses.changed[miss.key] = miss
             self._touch(miss)
 
-    def repaired(self, job: str, entry: int, now_ms: int, attempts: int | None = None, recovered_at: int = 0) -> None:
-        """End a job's miss, because the job itself is no longer a miss."""
+    def repaired(
+        self, job: str, entry: int, now_ms: int, attempts: int | None = None, recovered_at: int = 0, host: str = ""
+    ) -> None:
+        """End a job's miss, because the job itself is no longer a miss. It has succeeded on `host`."""
         if (miss := self.misses.latest("subject", job)) is not None and not 0 < entry <= miss.entry:
             miss.entry, miss.attempts = entry or miss.entry, attempts or miss.attempts
             miss.run = miss.run.without_open_attempt()
-            self.end([miss], "repaired", now_ms, recovered_at)
+            self.end([miss], "repaired", now_ms, recovered_at, host=host)
 
-    def end(self, misses: Collection[Miss], why: _Why, now_ms: int, recovered_at: int = 0, by: str = "") -> None:
-        """End these misses, so that they no longer keep their alerts open. `by` is the job that recovered them."""
+    def end(
+        self, misses: Collection[Miss], why: _Why, now_ms: int, recovered_at: int = 0, by: str = "", host: str = ""
+    ) -> None:
+        """End these misses, so that they no longer keep their alerts open. The job `by` recovered them on `host`."""
         for miss in misses:
             with self.misses.editing(miss):
                 miss.end_reason, miss.ended = why, miss.ended or now_ms
                 miss.recovered_at = miss.recovered_at or recovered_at
                 miss.recovered_by = by
+                miss.run = miss.run.with_recovery_on(host)
             self._touch(miss)
         if misses:
             self._due |= dict.fromkeys(self._held, 0)

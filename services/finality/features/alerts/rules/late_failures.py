@@ -6,9 +6,10 @@ until the series has been quiet for a minute.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from finality.clock import NS_PER_DAY, NS_PER_MS
+from finality.core.contracts.contract import Contract
 from finality.core.jobs.entry_flags import HISTORY
 from finality.index.find_runs import RunQuery
 from finality.index.job_query import JobQuery
@@ -22,10 +23,13 @@ class LateFailures:
     """`waiting` has the time in ms at which each undecided job must be offered again.
 
     `is_collected` returns whether a collector reads a job's source. Its old runs are its backfill, because the time of
-    its own outages does not count towards a run's age.
+    its own outages does not count towards a run's age. `applied` returns the contracts that are in force.
     """
 
-    def __init__(self, jobs: IndexReader, is_collected: Callable[[str], bool]) -> None:
+    def __init__(
+        self, jobs: IndexReader, is_collected: Callable[[str], bool], applied: Callable[[], Sequence[Contract]]
+    ) -> None:
+        self._applied = applied
         self._jobs = jobs
         self._is_collected = is_collected
         self.waiting: dict[str, int] = {}
@@ -41,7 +45,7 @@ class LateFailures:
             return False
         query = RunQuery(run.tenant, 2, run.group, newest_first=True, member=run.member)
         latest, *earlier = [row.run for row in self._jobs.runs(query)] or [run]
-        if latest.job != run.job or not _is_known(run, earlier):
+        if latest.job != run.job or not (_is_known(run, earlier) or self._is_monitored(run)):
             return False
         changes, _ = self._jobs.page(JobQuery(tenant=run.tenant, series=run.group), 1)
         place = max((row.place for row in changes), default=0)
@@ -50,9 +54,14 @@ class LateFailures:
             self.waiting[run.job] = now_ms + _QUIET_MS
         return seen == place
 
+    def _is_monitored(self, run: StoredRun) -> bool:
+        """Whether a contract names the run's series. It does not select a run that reports only a name."""
+        selected = (one.series for one in self._applied() if one.tenant == run.tenant)
+        return any(series is not None and series.exact and series.matches(run.group) for series in selected)
+
 
 def _is_known(run: StoredRun, earlier: list[StoredRun]) -> bool:
-    """Whether the series has a contract, or its previous run did not arrive together with this one."""
+    """Whether the run has a contract, or the previous run did not arrive together with it."""
     arrived_ns = int(run.stored or run.time)
     is_older = (arrived_ns - int(one.stored or one.time) >= _QUIET_MS * NS_PER_MS for one in earlier)
     return bool(run.contract[1]) or any(is_older)
