@@ -12,6 +12,7 @@ NO_START_ADVICE = "set 'expect.reports: end' and a deadline, so that an ending f
 OTHER_RUN_REMARK = "There was another run at that time, but the schedule did not start it."
 HAD_OTHER_RUN = "finality.had_other_run"
 _LACKS_START = "finality.lacks_start"
+_OR_END_BY = "finality.or_end_by"
 _INTERVAL = "finality.interval"
 _CLOSED: dict[Awaited, str] = {
     "started": "finality.start_by",
@@ -28,6 +29,7 @@ class MissedSlot(NamedTuple):
     interval_ns: int = 0
     lacks_start: bool = False  # The last run of the series reported no start time.
     had_other_run: bool = False  # A run that the schedule did not start came in time.
+    or_ended_ns: int = 0  # No run had succeeded yet, so one that reports only its end is in time until then.
 
     @property
     def metrics(self) -> dict[str, str]:
@@ -35,6 +37,7 @@ class MissedSlot(NamedTuple):
         values = {
             _CLOSED[self.awaited]: self.closed_ns // NS_PER_S,
             _INTERVAL: self.interval_ns // NS_PER_S,
+            _OR_END_BY: self.or_ended_ns // NS_PER_S,
             _LACKS_START: int(self.lacks_start),
             HAD_OTHER_RUN: int(self.had_other_run),
         }
@@ -57,5 +60,6 @@ def missed_slot_in(metrics: Mapping[str, str]) -> MissedSlot | None:
     for awaited, name in _CLOSED.items():
         if closed_ns := nanoseconds(name):
             interval_ns = nanoseconds(_INTERVAL)
-            return MissedSlot(awaited, closed_ns, interval_ns, _LACKS_START in metrics, HAD_OTHER_RUN in metrics)
+            remarks = (_LACKS_START in metrics, HAD_OTHER_RUN in metrics)
+            return MissedSlot(awaited, closed_ns, interval_ns, *remarks, nanoseconds(_OR_END_BY))
     return None

@@ -22,7 +22,7 @@ from finality.clock import NS_PER_MS
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.glob import Glob
 from finality.features.schedules.run_facts import MAX_OWNERS, Owner, OwnerNote, StartedRun
-from finality.features.schedules.slot_assignment import Claim, Rank
+from finality.features.schedules.slot_assignment import Claim, Rank, assign
 from finality.features.schedules.timetable import Placed, Timetable
 from finality.index.series_members import SILENCE, SILENT_SLOTS
 
@@ -54,6 +54,7 @@ class Companions(Timetable):
         super().__init__(contract, upto)
         self._known = {note.owner.key[0]: note for note in owners if not note.owner.labels}
         self._present: defaultdict[int, dict[str, Owner]] = defaultdict(dict)  # by slot, after `_settled`
+        self._held: dict[str, dict[int, Claim]] = {}  # by series, the runs that make it present in those slots
         self._settled = (upto, self._known)  # the last slot that cannot change, and the series that were known then
         self._decided: dict[int, dict[str, OwnerNote]] = {}  # the series that were known after each later slot
         self._reported: defaultdict[int, set[str]] = defaultdict(set)
@@ -71,6 +72,7 @@ class Companions(Timetable):
             names.pop(owner.key[0], None)
         for present in self._present.values():
             present.pop(owner.key[0], None)
+        self._held.pop(owner.key[0], None)
         self.is_changed = True
 
     def take_aged(self) -> list[str]:
@@ -80,15 +82,29 @@ class Companions(Timetable):
         return aged
 
     def began(self, run: StartedRun) -> int | None:
-        """See `Timetable`. A series counts as present in each slot that its run could fill."""
+        """See `Timetable`. Each run makes its series present in one slot, as if the series had its own schedule."""
         slot = super().began(run)
-        claim = self._claim(run)
+        claim = self._runs[run.job][1] if run.job in self._runs else self._claim(run)
         if run.owner.key[0] and not run.is_unscheduled and claim.rank != Rank.ENDED_LATE:
-            for one in claim.slots:
-                if one > self._settled[0] and len(self._present[one]) < MAX_OWNERS:
-                    self._has_late_report |= one <= self.upto and run.owner.key[0] not in self._present[one]
-                    self._present[one][run.owner.key[0]] = run.owner._replace(labels=())
+            self._note_presence(run.owner._replace(labels=()), claim)
         return slot
+
+    def _note_presence(self, owner: Owner, claim: Claim) -> None:
+        name = owner.key[0]
+        before = self._held.pop(name, {})
+        claims = {one.job: one for one in (*before.values(), claim)}
+        held = {
+            slot: one
+            for slot, one in assign(claims.values(), {}).items()
+            if slot > self._settled[0] and (slot in before or len(self._present[slot]) < MAX_OWNERS)
+        }
+        for slot in before.keys() - held.keys():
+            self._present[slot].pop(name, None)
+        for slot in held:
+            self._present[slot][name] = owner
+        self._has_late_report |= any(slot <= self.upto for slot in held.keys() ^ before.keys())
+        if held:
+            self._held[name] = held
 
     def misses(self, log_time: int, blind_until: int = 0) -> list[tuple[int, Owner | None]]:
         """See `Timetable`. A slot without any run is one miss of the whole contract."""
@@ -99,14 +115,18 @@ class Companions(Timetable):
             self._decided = {}
         for slot in sorted(slot for slot in self._present.keys() - self._decided.keys() if slot <= self.upto):
             reported = self._reported[slot]
-            absent = self._missing(slot, self._present[slot]) if slot >= self.counts_from else []
+            present = self._present[slot]
+            absent = self._missing(slot, present) if present and slot >= self.counts_from else []
             missing = [owner for owner in absent if owner.key[0] not in reported]
             found += [(slot, owner) for owner in missing if slot - self.grace > blind_until]
             reported.update(owner.key[0] for owner in missing)
             self._decided[slot] = self._known
         for slot in list(self._decided)[:-_MAX_REVISED]:
             self._settled = (slot, self._decided.pop(slot))
-            del self._present[slot]
+            for name in self._present.pop(slot):
+                del self._held[name][slot]
+                if not self._held[name]:
+                    del self._held[name]
             self._reported.pop(slot, None)
         return sorted(found, key=lambda miss: miss[0])
 

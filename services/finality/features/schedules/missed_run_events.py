@@ -9,7 +9,7 @@ from finality.core.contracts.schedule_fields import FINISH_METRIC, NO_ACTION_MET
 from finality.core.contracts.selector_index import SelectorIndex
 from finality.features.schedules.example_job import example_job, example_series
 from finality.features.schedules.expected_runs import moment
-from finality.features.schedules.slot_assignment import first_choice_of
+from finality.features.schedules.slot_assignment import closing_time, first_choice_of
 from finality.features.schedules.timetable import Owner, Silence, Timetable
 from finality.index.missed_slot_facts import NO_START_ADVICE, Awaited, MissedSlot
 from finality.index.series_members import EXPECTED
@@ -78,6 +78,8 @@ def missed_run(timetable: Timetable, slot: int, others: SelectorIndex, owner: Ow
     elif needs_start(timetable):
         facts = facts._replace(lacks_start=True)
         message = f"The run scheduled for {scheduled} had not reported by {limit}. {facts.remarks}"
+    elif timetable.starts.state == "unknown" and timetable.expect.reports is None:
+        facts = facts._replace(or_ended_ns=closing_time(contract, timetable.schedule, slot, implies_end=True))
     event["metrics"] = facts.metrics
     if not timetable.schedule.is_rolling and facts.awaited == "started":
         starts = first_choice_of(timetable.schedule, slot)

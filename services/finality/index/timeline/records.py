@@ -30,13 +30,15 @@ class EmptySlot(NamedTuple):
     """A slot that was reported as missed. A run between `since` and `closes` may have been on time for it.
 
     The rule `make-up` means that only a make-up run is left of the slot, because a failover lost its job. If
-    `is_of_member` is false, any series of the contract can fill the slot.
+    `is_of_member` is false, any series of the contract can fill the slot. A run that reports no start is also in
+    time until `ending_closes`.
     """
 
     rule: Literal["calendar", "every", "successEvery", "make-up"]
     since: int
     closes: int
     is_of_member: bool
+    ending_closes: int = 0
 
     @property
     def is_interval(self) -> bool:
@@ -95,7 +97,8 @@ class Execution(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
     def is_punctual_for(self, slot: EmptySlot) -> bool:
         """Whether the run was in time for a missed slot that it belongs to. An accepted skip had nothing to start."""
-        return self.first_start <= slot.closes or self.is_accepted_skip
+        closes = slot.closes if self.is_start_reported else max(slot.closes, slot.ending_closes)
+        return self.first_start <= closes or self.is_accepted_skip
 
 
 class MissFacts(NamedTuple):

@@ -38,6 +38,15 @@ def test_series_that_ran_together_are_each_expected(watched, nights, missed):
     assert site.missed() == missed
 
 
+def test_a_run_makes_up_for_no_other_slot_within_a_long_grace(watched):
+    site = watched(db=DUMPS | {"expect": {"cron": "0 2 * * *", "grace": "3d"}})
+    for day, names in enumerate(["ab", "ab", "a", "a", "ab", "ab", "ab", "ab"]):
+        site.until(MIDNIGHT + day * DAY + 2 * HOUR)
+        for name in names:
+            site.run("dump", series=f"db.{name}")
+    assert site.missed() == [("db.b", 2), ("db.b", 3)]
+
+
 def test_per_contract_still_takes_any_one_run(watched):
     site = watched(db=DUMPS | {"expect": NIGHTLY | {"per": "contract"}})
     play_nights(site, ["ab", "ab", "a"])

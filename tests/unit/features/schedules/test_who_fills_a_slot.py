@@ -157,6 +157,13 @@ def test_a_job_that_reports_only_its_end_fills_its_slots_by_default(watched, tmp
     rehearsed(site, tmp_path)
 
 
+def test_the_first_ending_repairs_the_slot_that_was_missed_while_its_job_was_unknown(watched):
+    site = watched(glue={"expect": NIGHTLY})
+    site.until(MIDNIGHT + 2 * HOUR + 20 * MINUTE)
+    play_endings(site, (0, 1))
+    assert site.series("glue").success_rate == 1
+
+
 def test_one_lost_start_does_not_slow_the_detection_of_a_missing_run(watched):
     site = watched(glue={"expect": NIGHTLY})
     site.until(MIDNIGHT + 2 * HOUR)

@@ -219,7 +219,7 @@ def _empty_slot(first: StoredRun, contract_of: ContractOf) -> EmptySlot:
         closes = max(slot + max(grace, contract.deadline or 0), finish_time(first.metrics.get(FINISH_METRIC)) or 0)
     elif not closes and facts.awaited == "ended":  # The contract's runs report no start.
         closes = facts.closed_ns
-    return EmptySlot("calendar", slot - grace, closes or slot + grace, is_of_member)
+    return EmptySlot("calendar", slot - grace, closes or slot + grace, is_of_member, _storable(facts.or_ended_ns))
 
 
 def _interval_of(contract: Contract | None, slot: int) -> MissedSlot:
