@@ -15,7 +15,7 @@ from support.histories.effort import search_settings
 from support.histories.logs import two_sites
 from support.histories.parted import MemoryPartition, MemorySite, TwoSites
 
-GENESIS_VALUE = two_sites(2)
+GENESIS_VALUE = two_sites()
 
 
 def ingest(rng: Random, site: MemorySite, offset: int) -> int:

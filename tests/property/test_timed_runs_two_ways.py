@@ -12,7 +12,6 @@ from finality.core.contracts.contract import compile_contract
 from finality.core.event import decode_event
 from finality.core.jobs.job import NO_TIME, Job
 from finality.core.jobs.serialize_job import export_job
-from finality.core.log.genesis import FOLD_VERSION
 from support.histories.three_ways import compare
 from support.histories.timed_runs import contract, event, timed_history
 
@@ -42,8 +41,8 @@ def test_values_do_not_depend_on_the_order_or_repetition_of_events():
         rules = compile_contract(json.dumps(contract(rng, "c", 0.5)).encode())
         events = [decode_event(json.dumps(event(rng, 1, 10**15, 0.3)).encode()) for _ in range(8)]
         for order in (events, rng.sample(events * 2, 16)):
-            job = Job(events[0].job, rules, is_v4=True)
+            job = Job(events[0].job, rules, is_v7=True)
             for one in order:
-                job.merge(one, int(one.at or NO_TIME), version=FOLD_VERSION)
+                job.merge(one, int(one.at or NO_TIME), is_single=True)
             found.append((export_job(job), job.more().metrics))
         assert found[0] == found[1], seed

@@ -25,6 +25,7 @@ class EntryHead(msgspec.Struct, gc=False):
     name: str = ""
     series: str = ""
     labels: msgspec.Raw = _EMPTY
+    fold: int = 0
     url: str = ""
     created: str | None = ""
     start: str | None = ""
@@ -46,6 +47,7 @@ class EntryHead(msgspec.Struct, gc=False):
             | (128 if self.metrics != _EMPTY else 0)
             | (256 if self.parent else 0)
             | (512 if self.slot else 0)
+            | (1024 if self.fold else 0)
         )
 
     def is_miss(self) -> bool:

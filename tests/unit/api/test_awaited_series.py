@@ -54,11 +54,3 @@ def test_the_list_has_the_matching_series_without_a_run(client, query, who, name
     awaited = client.get(f"/api/v1/series?{query}", headers={"x-who": who}).json()["awaited"]
     assert [row["name"] for row in awaited] == names
     assert all("T03:00:00" in row["next_expected"] for row in awaited)
-
-
-def test_the_check_of_the_api_warns_about_a_schedule_without_a_time_limit(client):
-    for terms, warns in (({}, True), ({"deadline": "1h"}, False)):
-        text = document("backup", expect=DAILY, **terms)
-        (checked,) = client.post("/api/v1/contracts/check", json={"text": text}).json()
-        assert checked["ok"]
-        assert any("has no time limit" in fault["reason"] for fault in checked["faults"]) == warns

@@ -11,13 +11,14 @@ from finality.consumer.outcomes import decode_outcome
 from finality.core.log.accept_input import Home
 from finality.core.log.genesis import FOLD_VERSIONS
 from finality.core.quorum.replica import Replica
+from finality.verify.refolded_state import RefoldedState
 from support.histories.retried_runs import retried_history
 from unit.consumer.model_sites import Sites
 from unit.core.results.test_asyncapi import messages_for
 
 
 def outcomes_of(history):
-    replica = Replica(history.genesis, 0, Home("primary", 1))
+    replica = Replica(history.genesis, 0, Home("primary", 1), earlier=RefoldedState)
     for record in history.all:
         replica.feed(record)
     return [bytes(row.entry) for row in replica.window if row.kind in ("outcome", "amendment")]

@@ -308,7 +308,7 @@ def test_pruned_runs_are_not_counted_again_when_their_partition_is_rebuilt(tmp_p
 
 
 def test_each_inheritable_field_has_a_distinct_bit():
-    values = {"labels": {"a": "b"}, "metrics": {"a": "1"}, "attempts": 1}
+    values = {"labels": {"a": "b"}, "metrics": {"a": "1"}, "attempts": 1, "fold": 7}
     names = (*run_merging._DESCRIPTIVE, *run_merging._OF_ONE_RUN)
     bits = [decode_head(json.dumps({name: values.get(name, "1")})).given_fields() for name in names]
     assert sorted(bits) == [2**number for number in range(len(names))]

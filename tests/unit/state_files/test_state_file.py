@@ -23,7 +23,7 @@ from finality.state_files.temporary import temporary_records
 from support.histories.logs import PRIMARY, LogWriter, two_sites
 
 GENESIS_VALUE = encode_genesis(
-    replace(decode_genesis(two_sites(fold=5)), parameters=Parameters(digest_every=20, max_finished=300))
+    replace(decode_genesis(two_sites()), parameters=Parameters(digest_every=20, max_finished=300))
 )
 
 

@@ -24,7 +24,7 @@ from finality.core.quorum.resume_after_input_loss import start_after_loss
 from finality.core.records import GENESIS, KIND
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import read_to_end
-from finality.verify.refolded_state import RefoldedState
+from finality.kafka.earlier_state import earlier_state
 
 
 class Stranded(NamedTuple):
@@ -64,7 +64,9 @@ class Stranded(NamedTuple):
         state = readable(self.saved.state) if self.saved is not None else State(genesis)
         retained = read_to_end(self.settings, self.names.topic("input"), self.partition, loss.upto, upto=loss.end)
         entries = self._entries(state.index, loss.last_index)
-        return start_after_loss(genesis, state, entries, block, control, predecessors(retained), storage, RefoldedState)
+        return start_after_loss(
+            genesis, state, entries, block, control, predecessors(retained), storage, earlier_state()
+        )
 
     def _blocks(self, last: int | None) -> Iterator[tuple[AcceptedBlock, Block]]:
         """The accepted blocks up to the index `last`, beginning with the one that certifies the saved state."""

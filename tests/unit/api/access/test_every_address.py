@@ -18,6 +18,7 @@ from finality.api.intake.routes import intake_routes
 from finality.core.names import Names
 from finality.core.notes import note_key
 from finality.features.alerts.alert_state import ALERT, StoredAlert
+from finality.features.alerts.outbox.conditions import add_job
 from finality.features.alerts.silences import SILENCE, Silence
 from finality.settings import Context
 from support.api.alert_case import HOUR, problem
@@ -64,7 +65,7 @@ class Door(NamedTuple):
 def say_alerts(gate: GateCase) -> None:
     """One of acme's, with a silence for it alone."""
     alert = StoredAlert("acme", "nightly", "VIOLATED")
-    alert.add(problem(1, gate.now // 10**6), gate.now // 10**6, HOUR)
+    add_job(alert, problem(1, gate.now // 10**6), gate.now // 10**6, HOUR)
     silence = Silence("acme", "*", "new disks of acme", "me", 1, 0, "22:00", "UTC", HOUR)
     for kind, says in ((ALERT, alert), (SILENCE, silence)):
         gate.kept.notes.put_note(note_key(kind, "1"), msgspec.to_builtins(says), gate.now)

@@ -12,6 +12,7 @@ import pytest
 from litestar.testing import TestClient
 
 from finality.features.alerts.alert_state import ALERT, StoredAlert
+from finality.features.alerts.outbox.conditions import add_job
 from finality.features.alerts.silences import SILENCE, Silence
 from support.api.alert_case import HOUR, problem
 from support.api.alert_routes import alert_routes
@@ -34,7 +35,7 @@ class Desk(NamedTuple):
         """Write an open alert of acme."""
         alert = StoredAlert("acme", "nightly", "VIOLATED")
         now = self.gate.now // 10**6
-        alert.add(problem(1, now), now, HOUR)
+        add_job(alert, problem(1, now), now, HOUR)
         self.gate.gate.put_note(ALERT, "1", {**msgspec.to_builtins(alert), **changed})
         return alert
 

@@ -143,7 +143,7 @@ def test_only_a_new_local_site_keeps_output_by_default(is_new, tmp_path, monkeyp
         (tmp_path / ".finality/stack/local").mkdir(parents=True)
     for _ in range(2):
         with pytest.raises(DependencyError):
-            serve._start_local(serve.ExitStack(), None, False, None, "", lambda: None)
+            serve._start_local(serve.ExitStack(), None, None, "", lambda: None)
         assert folder_context(STACK)[0].run_output.location == (str(tmp_path / ".finality/output") if is_new else "")
     (tmp_path / "off.toml").write_text('run_output.location = ""')
     assert local_context("off.toml", STACK).run_output.location == ""
