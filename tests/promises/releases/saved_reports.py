@@ -19,7 +19,7 @@ SETTINGS = {"memory_days": 1, "digest_every": 5}  # The site soon forgets a key,
 _DAY_S = 86_400
 _SCHEDULE = {"cron": "*/10 * * * *", "grace": "30s"}
 _RERUN = [{"on": "VIOLATED", "action": "rerun", "expires": "5m"}]
-_SCHEDULED = ("empty", "started-late", "reported-late", "early", "early-unnamed", "cancelled-slot")
+_SCHEDULED = ("empty", "started-late", "reported-late", "early", "early-unnamed", "cancelled-slot", "still-open")
 _MADE_UP = ("made-up", "make-up-fails")
 _RERUN_SERIES = ("repaired", "failed-again", "rerun-cancelled", "rerun-open")
 _PLAIN = ("plain", "retried", "overtaken", "further-attempt", "excused", "reused", "overdue")
@@ -46,6 +46,7 @@ _COUNTS = {
     "retried": {"cancelled": 1, "missed": 1},
     "reused": {"met": 2, "missed": 2},
     "started-late": {"missed": 1},
+    "still-open": {"missed": 1},
 }
 
 
@@ -147,6 +148,7 @@ def _play_slots(site):
     site.finish("started-late", 1, **named)
     end = {"at": slot + 10 * SECOND, "end": slot + 10 * SECOND}
     site.send("reported-late", 1, "SUCCEEDED", start=slot + SECOND, **end, **named)
+    site.send("still-open", 1, "RUNNING", start=slot + SECOND, at=slot + SECOND, **named)
     site.send("early", 1, "SUCCEEDED", start=slot - 5 * SECOND, **end, **named)
     site.send("early-unnamed", 1, "SUCCEEDED", start=slot - 5 * SECOND, **end)
     site.finish("made-up", "rerun", labels=site.rerun_labels("/made-up@"))
