@@ -239,13 +239,14 @@ def a_job_gains_a_host(teams):
     assert [("missed" in text, "web2" in text) for _, text in messages_about(teams, "sync")] == [(True, True)]
 
 
-def removing_the_last_destination_warns_first(teams):
+def removing_the_last_destination_leaves_the_last_resort(teams):
     body = {"tenant": "acme", "name": "sync", "update": True, "notify": []}
     assert teams.request("acme", "monitors/propose", body)["warnings"] == []
     teams.site.setup.receivers = [system_receiver()]
     teams.site.reload([])
-    warnings = teams.request("acme", "monitors/propose", body)["warnings"]
-    assert warnings == ["Alerts would notify no one, because no destination is chosen."]
+    found = teams.request("acme", "monitors/propose", body)
+    assert found["warnings"] == []
+    assert found["audience"] == "Alerts go to #data."
     teams.command("contracts", "set", "sync", "--notify", "#all")
     teams.site.wait(10)
     found = teams.request("acme", "monitors/propose", body)
@@ -266,5 +267,5 @@ if __name__ == "__main__":
         an_update_keeps_what_was_written_by_hand(teams)
         one_of_three_hosts_fails_and_then_stops(teams)
         a_job_gains_a_host(teams)
-        removing_the_last_destination_warns_first(teams)
+        removing_the_last_destination_leaves_the_last_resort(teams)
     print(json.dumps(applied))

@@ -233,7 +233,10 @@ def _run_after_upstream(player, job, scenario, upstream, has_gap):
     )
     second = job.start_now(scenario, upstream=None if is_outside or is_hidden else first)
     attempt = second.attempts[-1]
-    if is_outside or is_hidden:
+    is_accepted_skip = attempt.ending == "skipped" and "skipped" in second.terms.good_endings
+    if is_accepted_skip and not player.company.predates_fold_switch(second):
+        second.upstream = None  # It has not run, so it needs nothing else.
+    elif is_outside or is_hidden:
         attempt.intent = attempt.intent._replace(breaks="not shared" if is_hidden else "upstream")
     yield player.now + (EVIDENCE_S + 10 if player.story.link == "after-shared" else 2)
     return True

@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 from math import inf
 
-from finality.core.log.genesis import FOLD_VERSION
 from promises.model import Fault
 from promises.stories.contract_steps import apply_version
 from promises.stories.jobs import PROPAGATION_S
@@ -52,7 +51,7 @@ def jump(player, contract, days=1):
 def switch_fold(player, contract):
     """Switch to the newest version while runs and alerts stay open. A story with this step starts on version 4."""
     yield from player.wait_for_site()
-    yield from player.command("site", "fold", str(FOLD_VERSION), "--blind", "--wait", "0")
+    yield from player.command("site", "fold", str(player.finality.newest_fold), "--blind", "--wait", "0")
     player.company.fold_switched_at = player.now + PROPAGATION_S
 
 

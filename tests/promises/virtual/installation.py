@@ -118,6 +118,7 @@ class VirtualInstallation:
         self.running = None
         self.deferred = []
         self.standby = "dr"
+        self.newest_fold = FOLD_VERSION
         self._activity_queue = []
         self._order = itertools.count()
         self._errors = []

@@ -18,6 +18,7 @@ from finality.features.alerts.silences import SILENCES
 from finality.features.series.settings_lookup import Registry
 from finality.index.launched_spark_runs import is_left_to_launcher
 from finality.index.runs import StoredRun
+from finality.index.series_members import is_placeholder_key
 
 MISSES_OF_JOB = Index(MISSES, lambda miss: miss.subject)
 _State = Literal[
@@ -57,6 +58,8 @@ def notifications_of(
     `run` is the job's latest entry, at `position` as in `Mark.number`.
     """
     miss = max(MISSES_OF_JOB.get(notes, run.job, now_ns).values(), key=lambda miss: miss.sequence, default=None)
+    if miss is not None and miss.was_punctual and not miss.receipts and is_placeholder_key(run.job):
+        return JobNotifications(run.job, "", "No notification is due, because a run was on time for this slot.", [])
     if miss is not None and (run.miss or miss.receipts or not miss.was_punctual):
         rows = [_receipt(name, one, miss, notes, now_ns) for name, one in sorted(miss.receipts.items())]
         ending = (

@@ -137,6 +137,13 @@ class Outbox:
         self.add(miss, now_ms)
         miss.receipts = dict.fromkeys(miss.receipts, Receipt("silenced", now_ms))
 
+    def add_disproved(self, miss: Miss, now_ms: int) -> None:
+        """Record a missed slot that a late report has already withdrawn. The record only explains the silence."""
+        miss.end_reason = "repaired"
+        miss.ended = now_ms
+        miss.was_punctual = True
+        self.misses.add(miss)
+
     def adopt(self, ident: str, found: Collection[Miss], now_ms: int) -> None:
         """Attach miss records to an open alert stored by an earlier release, without notifying its receivers again."""
         alert = self.alerts[ident]
