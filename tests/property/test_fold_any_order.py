@@ -9,14 +9,18 @@ from __future__ import annotations
 
 import json
 import random
+from dataclasses import replace
 from typing import Any
 
+import pytest
 from hypothesis import given
+from hypothesis import strategies as st
 
 from finality.core.event import OPEN
 from finality.core.jobs.fold import Fold
 from finality.core.log.genesis import decode_genesis
-from finality.core.records import COMMAND, KIND, Record
+from finality.core.records import COMMAND, EVENT, KIND, Record
+from finality.verify.refold.state_machine import Folding
 from support.histories.drawn import JOBS, History, HistoryOptions, histories, seeds
 from support.histories.effort import search_settings
 
@@ -41,19 +45,53 @@ def effective(history: History, records: list[Record]) -> dict[str, dict[str, An
     return {job: entry for job, entry in said.items() if entry["phase"] not in OPEN and entry["phase"]}
 
 
-@search_settings(60)
-@given(histories(TIMELESS), seeds)
-def test_order_and_duplicates_do_not_change_outcomes(history: History, seed: int) -> None:
+def effective_in_verifier(history: History, records: list[Record]) -> dict[str, dict[str, Any]]:
+    """What the verifier says of each job in the end."""
+    fold = Folding(json.loads(history.genesis))
+    said: dict[str, dict[str, Any]] = {}
+    for position, record in enumerate(records, 2):
+        for entry in map(json.loads, fold.fold(position, dict(record.headers)[KIND], record.value, [])):
+            if entry["kind"] in ("outcome", "amendment"):
+                said[entry["job"]] = {name: item for name, item in entry.items() if name not in (*WHEN, *DESCRIBING)}
+    return {job: entry for job, entry in said.items() if entry["phase"] not in OPEN and entry["phase"]}
+
+
+def assert_order_changes_nothing(history: History, seed: int, outcomes) -> None:
     """Contracts first, in their order; then the events as they come, shuffled, reversed, each up to three times."""
     commands = [record for record in history.records if dict(record.headers)[KIND] == COMMAND]
     events = history.records[len(commands) :]
-    expected = effective(history, commands + events)
+    expected = outcomes(history, commands + events)
     rng = random.Random(seed)
     shuffled = rng.sample(events, len(events))
     repeated = [event for event in events for _ in range(rng.randrange(1, 4))]
     rng.shuffle(repeated)
     for order in (shuffled, events[::-1], repeated):
-        assert effective(history, commands + order) == expected
+        assert outcomes(history, commands + order) == expected
+
+
+def with_attempt_and_time(record: Record) -> Record:
+    if dict(record.headers)[KIND] != EVENT:
+        return record
+    event = json.loads(record.value)
+    event.setdefault("at", "7")
+    event["attempt"] = event.get("attempt") or 1
+    return Record(0, 0, record.key, json.dumps(event).encode(), record.headers)
+
+
+@search_settings(60)
+@given(histories(TIMELESS), seeds)
+def test_order_and_duplicates_do_not_change_outcomes(history: History, seed: int) -> None:
+    """Attempts are judged apart, so the promise covers the reports that have their own attempt and time."""
+    records = [with_attempt_and_time(record) for record in history.records]
+    assert_order_changes_nothing(History(history.genesis, records), seed, effective)
+
+
+@pytest.mark.parametrize("version", [1, 2, 3, 4])
+@search_settings(15)
+@given(st.data(), seeds)
+def test_order_changes_no_outcome_of_the_versions_that_merge_attempts(version: int, data, seed: int) -> None:
+    history = data.draw(histories(replace(TIMELESS, fold=version)))
+    assert_order_changes_nothing(history, seed, effective_in_verifier)
 
 
 @search_settings(40)
