@@ -17,10 +17,8 @@ from finality.core.jobs.describing.entry_fields import names_of
 from finality.core.jobs.describing.outcome_entry import outcome_entry
 from finality.core.jobs.entries import AttemptEntry
 from finality.core.jobs.job import Job
-from finality.core.jobs.outcome import judge, marks_of, outcome_of
-from finality.core.jobs.serialize_job import text
 from finality.core.jobs.state import State
-from finality.core.jobs.unmet_requirements import beside_limit, exceeded_limit, missed_deadline
+from finality.core.jobs.unmet_requirements import lack_of
 from finality.core.results.job_table import MAX_ROW_MESSAGE, LatestEntry, brief_attempts
 
 
@@ -36,21 +34,26 @@ def entries_of_state(state: State, index: int) -> Iterator[tuple[str, LatestEntr
         assert job is not None
         if not job.final and not job.signature:
             continue  # The job has no entry yet.
-        contract = job.contract
-        delta = judge(job, contract)[1]
-        outcome = outcome_of(job, contract, delta, job.flags) if job.final else ""
-        is_overdue = not job.final and "deadline=UNMET" in job.signature.split()
-        if is_overdue or (outcome == "EXPIRED" and missed_deadline(job, contract, job.deadline)):
-            delta = {"deadline": "UNMET", **delta}
-        if (limit := exceeded_limit(job)) is not None:
-            delta = beside_limit(contract, limit, {}, delta)[2]
-        ended = text(job.end) if job.final else ""
-        word = LatestEntry(job.final or index, job.phase, outcome, contract.name, delta, marks_of(job), ended)
+        word = _finished_job(state, job) if job.final else _open_job(state, job, index)
         word.name, word.series, message, url = names_of(job).values()
         word.message = start_with_error(message, MAX_ROW_MESSAGE)
         word.url = url if job.final else ""
-        word.attempt_history = brief_attempts(attempts_in_state(state, job))
         yield key, word
+
+
+def _finished_job(state: State, job: Job) -> LatestEntry:
+    entry = outcome_entry(state, job, job.contract, "outcome", 0)
+    word = LatestEntry(job.final, job.phase, entry.outcome, job.contract.name, entry.delta, entry.marks, entry.end)
+    word.attempt_history = brief_attempts(entry.attempt_history)
+    return word
+
+
+def _open_job(state: State, job: Job, index: int) -> LatestEntry:
+    is_overdue = "deadline=UNMET" in job.signature.split()
+    lack = lack_of(job, job.contract, due=False, late=int(is_overdue), now=state.log_time)
+    word = LatestEntry(index, job.phase, "", job.contract.name, lack.delta, lack.marks, "")
+    word.attempt_history = brief_attempts(attempts_in_state(state, job))
+    return word
 
 
 def attempts_in_state(state: State, job: Job) -> tuple[AttemptEntry, ...]:
