@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import cache
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from finality.calendar.compiled import schedule_of
 from finality.calendar.days_off import NEVER
@@ -20,13 +20,15 @@ from finality.core.contracts.schedule_fields import TIME_LIMIT_METRIC
 from finality.core.event import ENDED, TRIGGER, UNSCHEDULED
 from finality.core.interfaces import Clock
 from finality.core.jobs.entry_flags import HISTORY
-from finality.features.schedules.checker import ScheduleChecker
 from finality.features.schedules.slot_assignment import slots_for
 from finality.features.schedules.started_runs import WAITING, is_rerun
 from finality.index.find_runs import RunQuery
 from finality.index.read_index import IndexReader
 from finality.index.runs import StoredRun
 from finality.index.series_members import is_placeholder_key
+
+if TYPE_CHECKING:  # A dry run imports this module, and must not load the clients of Kafka and Redis.
+    from finality.features.schedules.checker import ScheduleChecker
 
 CHECK_S = 300.0
 _LEAD_NS = 15 * NS_PER_MINUTE  # The limit is sent this long before it passes.
