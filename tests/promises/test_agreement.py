@@ -6,6 +6,7 @@ import pickle
 import pytest
 
 from promises.judge import Judge
+from promises.judge.agreement import status_agrees_with_alerts
 from promises.processes import python
 from promises.stories.design import ContractDesign
 from promises.stories.story import Step, Story
@@ -102,6 +103,7 @@ def test_views_are_read_after_quiet_minute_and_at_end(played):
         (set_series(status="ok"), "ok beside a firing alert"),
         (set_series(status="running"), "running beside a firing alert"),
         (end_alerts(), "failing without an alert"),
+        (end_alerts("pending"), "failing without an alert"),
         (end_alerts("sent"), "failing without an alert"),
         (end_alerts("silenced", "merged"), "failing without an alert"),
         (end_alerts(outcome="", state="overdue"), "failing without an alert"),
@@ -123,3 +125,18 @@ def test_inconsistent_view_is_detected(played, change, symptom):
 @pytest.mark.parametrize("change", [end_alerts("silenced"), end_alerts("below_threshold"), end_alerts(outcome="")])
 def test_explained_or_pending_failure_needs_no_alert(played, change):
     assert symptoms(played, change) == []
+
+
+@pytest.mark.parametrize(
+    ("delay_s", "waited_s", "is_accepted"), [(7_200, 60, True), (7_200, 75, False), (3_000, 60, False)]
+)
+def test_only_a_late_failure_may_be_pending_and_only_for_its_quiet_minute(played, delay_s, waited_s, is_accepted):
+    company, seen = copy.deepcopy(played)
+    (failure,) = [attempt for run in company.runs for attempt in run.attempts if attempt.ending == "failed"]
+    for report in failure.reports:
+        report.delay = delay_s
+    decided_at = next(shown.at for shown in seen.jobs[failure.key] if shown.outcome)
+    minute = seen.quiet_minutes[-1]
+    end_alerts("pending")(minute.views)
+    seen.quiet_minutes[:] = [minute._replace(views=minute.views._replace(at=decided_at + waited_s))]
+    assert (not status_agrees_with_alerts(Judge(company, seen))) == is_accepted

@@ -7,15 +7,19 @@ from __future__ import annotations
 
 from collections import Counter
 from functools import wraps
+from math import inf
 
 from promises.exemptions import exempt
 from promises.judge.delivery import is_known_to_recur
 from promises.judge.evidence import Violation
+from promises.observer import POLL_S
 from promises.terms import seconds
 from promises.views import UNHEALTHY_STATUSES, status_run
 
 _LISTED_RUNS = 30
 _EDGE_S = 600  # A budget and a report may date a run this far apart, so near the window's start either may omit it.
+_MAX_AGE_S = 3_600  # the default of `alerts.max_age`
+_LATE_FAILURE_WAIT_S = 60
 _REASONS = ("silenced", "below_threshold", "history", "failed", "no_receiver")
 
 
@@ -99,6 +103,8 @@ def _needs_no_alert(judge, views, series, run):
     receipts = views.receipts[job["key"]]
     if _is_waiting(job, run) or (receipts and all(receipt["state"] in _REASONS for receipt in receipts)):
         return True
+    if {receipt["state"] for receipt in receipts} == {"pending"} and _is_waiting_late_failure(judge, run, views.at):
+        return True
     explanation = views.explanations[job["key"]]
     return "It was closed" in explanation or (not _is_recurring(judge, run) and "aged out" in explanation)
 
@@ -113,6 +119,14 @@ def _is_waiting(job, run):
     is_failure = job["state"] == "failed" or (job["state"] == "missed" and has_action)
     is_failure = is_failure or (job["state"] == "overdue" and has_action and _waits_to_expire(run.terms))
     return exempt("waiting-failure", not job["outcome"] and is_failure)
+
+
+def _is_waiting_late_failure(judge, run, at):
+    """Whether the run was reported later than `alerts.max_age`, and the quiet minute after its outcome is just over."""
+    if run is None or not any(report.delay > _MAX_AGE_S for attempt in run.attempts for report in attempt.reports):
+        return False
+    decided_at = min((shown.at for shown in judge.snapshots_of(run) if shown.outcome), default=-inf)
+    return exempt("late-failure-wait", at < judge.deadline_after(decided_at, _LATE_FAILURE_WAIT_S + POLL_S))
 
 
 def _waits_to_expire(terms):
