@@ -21,6 +21,7 @@ from finality.core.quorum.replica import Replica
 from finality.core.records import COMMAND, EVENT, GENESIS, KIND, Record
 from finality.verify.refold import Refold
 from finality.verify.refold.validate_records import Input, accept_record
+from finality.verify.refolded_state import RefoldedState
 from support.histories.drawn import seeds
 from support.histories.effort import search_settings
 from support.histories.logs import (
@@ -109,7 +110,7 @@ class Reading:
 
     def __init__(self, home: Home, fold: int = FOLD_VERSION) -> None:
         genesis = two_sites(fold)
-        self.fast = Replica(genesis, 0, home)
+        self.fast = Replica(genesis, 0, home, earlier=RefoldedState)
         self.slow = Refold(genesis, 0, *home)
         self.writer = LogWriter(self.fast)
         self.reasons: Counter[str] = Counter()
@@ -140,9 +141,9 @@ class Reading:
             {"quorum": 2, "site": "primary", "voters": voters},
             {"quorum": 2, "site": "dr", "voters": ["d1", "d2"]},
         ]
-        fold = rng.choice((6, 6, 6, FOLD_VERSION))  # there is no way back from the greater one
-        body = rng.choice(({"op": "voters", "sites": sites}, {"op": "fold", "fold": fold}))
         state = self.fast.fold.state
+        fold = rng.choice((*[state.fold_version] * 6, 2, FOLD_VERSION))  # there is no way back from a greater one
+        body = rng.choice(({"op": "voters", "sites": sites}, {"op": "fold", "fold": fold}))
         place = {"epoch": state.control_epoch, "number": state.control_number + 1}
         self.input(COMMAND, json.dumps({**place, **body}).encode())
 
@@ -176,7 +177,7 @@ class Reading:
 
 def play(rng: Random, home: Home, steps: int) -> Reading:
     """A random life of a partition's log at a site, with faults."""
-    reading = Reading(home, 6)
+    reading = Reading(home, rng.choice((1, 2, 6, FOLD_VERSION)))
     actions = (_write, _write, _write, _fault, _fault, _lead, _lead_badly, _again, _events, _forge, _switch, _junk)
     for _ in range(steps):
         rng.choice(actions)(reading, rng)
@@ -211,6 +212,7 @@ def _lead_badly(reading: Reading, rng: Random) -> None:
     target = rng.choice((tip.active, tip.active, *HOMES, Home("mars", 1)))
     votes = [VoterRow("d1", "b"), VoterRow("d2", "b")]
     sound = proof_of(tip, target, tip.epoch + 1, votes)
+    passed = proof_of(replace(tip, position=max(0, tip.position - 2)), target, tip.epoch + 1, votes)
     other = rng.choice((b"{", b"[]", b'{"kind":"control"}', b'{"kind":"outcome","op":"epoch"}', b'{"op":5}'))
     change = rng.choice(
         (
@@ -223,6 +225,7 @@ def _lead_badly(reading: Reading, rng: Random) -> None:
             {"proof": EpochProof("", tip.position + 3, votes[:1] * 2)},
             {"proof": proof_of(tip, rng.choice(HOMES), rng.choice((tip.epoch, tip.epoch + 1)), votes)},
             {"proof": proof_of(tip, target, tip.epoch + 1, votes, other)},
+            {"proof": passed, "epoch": tip.epoch + 1},
             {"proof": replace(sound, **rng.choice(PROOF_FAULTS))},
         )
     )

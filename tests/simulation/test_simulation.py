@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from finality.core.log.genesis import FOLD_VERSION
 from finality.lab.simulation.failures.plan import KINDS, Fault
 from finality.lab.simulation.run import run_seed
 from finality.lab.simulation.scheduler import World
@@ -39,7 +40,8 @@ def run_all(cases: list[Case]) -> Summary:
 
 def test_first_seeds_pass() -> None:
     summary = run_all([Case(seed) for seed in range(SEEDS_IN_CI)])
-    assert summary.steps["outputs.withdrawn.6"] > 0  # Without a fork, the checks of takeovers prove little.
+    # Without a fork, the checks of takeovers prove little. The sites have switched by the time of theirs.
+    assert summary.steps[f"outputs.withdrawn.{FOLD_VERSION}"] > 0
     assert summary.steps["outputs.kept"] > 0
 
 

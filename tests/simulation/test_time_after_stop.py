@@ -11,7 +11,7 @@ import pytest
 from finality.core.alerts import Alert
 from finality.core.contracts.read_yaml import load_contract
 from finality.core.event import Event, encode_event
-from finality.core.log.genesis import Genesis, Parameters, Voters, encode_genesis
+from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters, encode_genesis
 from finality.core.log.read_entries import LogView
 from finality.core.quorum.replica import Replica
 from finality.core.records import EVENT, GENESIS, KIND
@@ -21,7 +21,8 @@ from finality.lab.simulation.models.votes import ModelStore, ModelVoteStore
 from finality.lab.simulation.operator import command
 from finality.lab.simulation.scheduler import MS, SECOND, World
 from finality.lab.simulation.simulated_process import WALL, Process
-from finality.lab.simulation.simulated_site import PARTITIONS, VOTERS, SimulatedSite
+from finality.lab.simulation.simulated_site import VOTERS, SimulatedSite
+from finality.verify.refolded_state import RefoldedState
 from finality.workers.reconciler import Reconciler, ReconcilerInterfaces
 from finality.workers.reconciler.leader import Identity
 from support.histories.drawn import HOME
@@ -45,18 +46,18 @@ def apply_contract(cluster: ModelCluster) -> None:
     command(cluster, op="contract", document=msgspec.Raw(contract.document))
 
 
-def outcomes(site: SimulatedSite) -> dict[str, list[str]]:
+def outcomes(site: SimulatedSite | SingleVoter) -> dict[str, list[str]]:
     found: dict[str, list[str]] = {}
-    for partition in range(PARTITIONS):
+    for partition, log in enumerate(site.cluster.topics["log"]):
         view = LogView(site.genesis, partition, site.home)
-        for record in site.cluster.topics["log"][partition].records:
+        for record in log.records:
             for entry in [json.loads(row.entry) for row in view.read(record)]:
                 if "outcome" in entry:
                     found.setdefault(entry["job"].rpartition("/")[2], []).append(entry["outcome"])
     return found
 
 
-@pytest.mark.parametrize(("days", "fold"), [(1, 2), (8, 3)])
+@pytest.mark.parametrize(("days", "fold"), [(1, 2), (8, 3), (1, 4), (8, 5), (8, FOLD_VERSION)])
 def test_after_a_stop_new_jobs_get_their_deadline_and_waiting_endings_count(world: World, days: int, fold: int) -> None:
     site = SimulatedSite(world, fold=fold)
 
@@ -65,6 +66,8 @@ def test_after_a_stop_new_jobs_get_their_deadline_and_waiting_endings_count(worl
         site.cluster.append("raw.b", 0, None, encode_event(event), ())
 
     apply_contract(site.cluster)
+    if fold < 4:  # Ingest waits until such a site has switched.
+        command(site.cluster, op="fold", fold=FOLD_VERSION)
     for name in (*VOTERS, "i1"):
         site.start(name)
     world.sleep(5 * SECOND)
@@ -88,15 +91,16 @@ def test_after_a_stop_new_jobs_get_their_deadline_and_waiting_endings_count(worl
 
 
 class SingleVoter:
-    """A site with one voter on fold version 2. shared: Redis runs on the voter's machine and has its clock."""
+    """A site with one voter. shared: Redis runs on the voter's machine and has its clock."""
 
-    def __init__(self, world: World, shared: bool) -> None:
+    def __init__(self, world: World, fold: int, shared: bool) -> None:
         self.world = world
         self.cluster = cluster = ModelCluster(world, {"input": 1, "log": 1, "control": 1})
         self.process = process = Process(world, "r1")
         self.alerts: set[tuple[str, str]] = set()
-        genesis = encode_genesis(
-            Genesis(1, str(WALL), "n", Parameters(), 1, "primary", (Voters(1, "primary", ("r1",)),), 2)
+        self.home = HOME
+        self.genesis = genesis = encode_genesis(
+            Genesis(1, str(WALL), "n", Parameters(), 1, "primary", (Voters(1, "primary", ("r1",)),), fold)
         )
         for topic in ("input", "control"):
             cluster.append(topic, 0, None, genesis, ((KIND, GENESIS),))
@@ -110,7 +114,7 @@ class SingleVoter:
             alerts=self,
             reference_clock=process.wall_ns if shared else lambda: WALL + world.now,
         )
-        replica = Replica(genesis, 0, HOME)
+        replica = Replica(genesis, 0, HOME, earlier=RefoldedState)
         self.state = replica.fold.state
         self.loop = Reconciler({0: replica}, Identity("r1", "boot", "test", ""), ports)
 
@@ -128,6 +132,7 @@ class SingleVoter:
         self.cluster.append("input", 0, None, encode_event(Event(job=key(1), phase="RUNNING")), ((KIND, EVENT),))
 
 
+@pytest.mark.parametrize("fold", [2, FOLD_VERSION])
 @pytest.mark.parametrize(
     ("skew", "at_start", "shared"),
     [
@@ -142,9 +147,9 @@ class SingleVoter:
     ],
 )
 def test_a_wrong_clock_on_a_single_voter_raises_an_alert_and_shortens_no_deadline(
-    world: World, skew: int, at_start: bool, shared: bool
+    world: World, fold: int, skew: int, at_start: bool, shared: bool
 ) -> None:
-    site = SingleVoter(world, shared)
+    site = SingleVoter(world, fold, shared)
     world.sleep(DAY)
     site.run(0 if at_start else 5)
     site.process.skew = skew
@@ -154,15 +159,16 @@ def test_a_wrong_clock_on_a_single_voter_raises_an_alert_and_shortens_no_deadlin
     assert site.alerts == {("CLOCK", "FAST" if skew > 0 else "SLOW")}
     site.process.skew = 0
     site.run(12)
-    assert (site.alerts, key(1) in site.state.jobs) == (set(), True)
+    assert (site.alerts, site.state.count_open_jobs(), outcomes(site)) == (set(), 1, {})
     site.run(12)
-    assert key(1) in site.state.tombstones
+    assert outcomes(site) == {"1": ["EXPIRED"]}
 
 
-def test_deadlines_still_pass_while_a_single_voter_stays_a_year_ahead(world: World) -> None:
-    site = SingleVoter(world, shared=False)
+@pytest.mark.parametrize("fold", [2, FOLD_VERSION])
+def test_deadlines_still_pass_while_a_single_voter_stays_a_year_ahead(world: World, fold: int) -> None:
+    site = SingleVoter(world, fold, shared=False)
     site.process.skew = YEAR
     site.run(4)
     site.begin()
     site.run(24)
-    assert (site.alerts, key(1) in site.state.tombstones) == ({("CLOCK", "FAST")}, True)
+    assert (site.alerts, outcomes(site)) == ({("CLOCK", "FAST")}, {"1": ["EXPIRED"]})
