@@ -59,7 +59,9 @@ def seen():
 
 def differences(pinned, answer, path=""):
     """Where an answer lacks or contradicts a pinned one. Fields may be added, and a time only keeps its format."""
-    if isinstance(pinned, dict) and isinstance(answer, dict):
+    if path.endswith("/proof/entry"):  # The entry is a JSON object in a string, because its exact bytes are hashed.
+        yield from differences(json.loads(pinned), json.loads(answer), f"{path}/decoded")
+    elif isinstance(pinned, dict) and isinstance(answer, dict):
         for name, value in pinned.items():
             if name not in answer:
                 yield f"{path}/{name} is gone"
@@ -94,6 +96,11 @@ def test_both_routes_of_twenty_operations_keep_their_released_answers(seen):
 )
 def test_the_comparison_finds_changed_answers(answer, count):
     assert len(list(differences({"a": [1, "2026-03-10T02:30:00Z"]}, answer))) == count
+
+
+@pytest.mark.parametrize(("entry", "count"), [('{"a":1,"b":2}', 0), ('{"a":2}', 1), ("{}", 1)])
+def test_the_entry_of_a_proof_may_only_gain_fields(entry, count):
+    assert len(list(differences({"proof": {"entry": '{"a":1}'}}, {"proof": {"entry": entry}}))) == count
 
 
 @pytest.mark.parametrize(("name", "function"), SHARED_FUNCTIONS.items())

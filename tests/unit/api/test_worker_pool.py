@@ -46,8 +46,8 @@ def case(tmp_path):
 def ask(case, requests, **changes):
     hidden = frozenset(event.job for event in incident_events()[::7])
     applied = [Applied(load_contract(json.dumps(CONTRACT), "contract")[0], 1)]
-    given = api_dependencies(RedactingReader(case.jobs, lambda: hidden), case.changes, contracts=lambda: applied)
-    case.app = build_app(given._replace(ticks=lambda: False, **changes), case, ())
+    jobs = RedactingReader(case.jobs, lambda: hidden)
+    case.app = build_app(api_dependencies(jobs, case.changes, contracts=lambda: applied, **changes), case, ())
     with case.client() as client:
         send = partial(client.request, headers={"x-who": "acme"})
         answers = [send("POST" if body else "GET", f"/api/v1/{path}", json=body) for path, body in requests]
