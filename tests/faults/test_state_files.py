@@ -64,8 +64,9 @@ def test_status_warns_when_the_limit_shortens_the_memory(case):
 
     until(lambda: all((marker := here.marker(one)) and marker.items > 20 for one in range(2)), "a save", load.step)
     until(lambda: "warning: 2 partitions reached the limit of 20 finished runs" in status(), "the warning", load.step)
-    (warning,) = json.loads(status("--json"))["sites"][0]["warnings"]
-    assert "--max-finished" in warning
+    memory, receivers = json.loads(status("--json"))["sites"][0]["warnings"]
+    assert "--max-finished" in memory
+    assert "nobody would be told" in receivers
     refused = here.finality("setup", "apply", "--max-finished", "30")
     refused.assert_exits(2)
     assert "--max-finished 20, not 30" in refused.output
