@@ -33,7 +33,6 @@ _TAGS = {
     "schedule": "dagster/schedule_name",
     "sensor": "dagster/sensor_name",
     "backfill": "dagster/backfill",
-    "parent_run_id": "dagster/parent_run_id",
     "scheduled_at": ".dagster/scheduled_execution_time",
 }
 _OVERLAP = timedelta(minutes=5)  # for slow transactions, and for clocks that differ
@@ -47,6 +46,7 @@ class _Position:
 
     cursor: str | None = None
     status: object = None
+    retried_run: str | None = None
     starts: Counter[str] = field(default_factory=Counter)
 
 
@@ -85,6 +85,9 @@ class _EventLog:
 
     def _records_of(self, run: Any, position: _Position) -> Iterator[dict[str, Any]]:
         shared = {"run_id": run.run_id, "job": run.job_name} | {name: run.tags.get(tag) for name, tag in _TAGS.items()}
+        if position.cursor is None:
+            position.retried_run = self._retried_run(run)
+        shared["parent_run_id"] = position.retried_run
         while True:
             page = self._instance.get_records_for_run(run.run_id, position.cursor, set(self._names), _PAGE)
             position.cursor = page.cursor
@@ -101,6 +104,20 @@ class _EventLog:
                 yield record
             if not page.has_more:
                 return
+
+    def _retried_run(self, run: Any) -> str | None:
+        """Return the ID of a run's parent, unless the run leaves out a step that the parent has not completed."""
+        parent_id: str | None = run.parent_run_id
+        if parent_id is None or run.step_keys_to_execute is None or run.tags.get("dagster/is_resume_retry") == "true":
+            return parent_id
+        parent = self._instance.get_run_by_id(parent_id)
+        if parent is None or parent.execution_plan_snapshot_id is None:
+            return None
+        planned = self._instance.get_execution_plan_snapshot(parent.execution_plan_snapshot_id).step_keys_to_execute
+        steps = self._instance.get_run_step_stats(parent_id)
+        done = {step.step_key for step in steps if step.status and step.status.name in ("SUCCESS", "SKIPPED")}
+        remaining = set(planned) - done
+        return parent_id if remaining and remaining.issubset(run.step_keys_to_execute) else None
 
 
 def _error_of(event: Any) -> str:

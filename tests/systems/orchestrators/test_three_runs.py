@@ -108,6 +108,17 @@ def test_dagster_runs_are_monitored(company):
     assert company.site.job(retried)["history"][-1]["attempts"] == 2
 
 
+def test_dagster_reexecution_is_a_retry_only_if_it_repeats_the_failed_step(tmp_path):
+    (tmp_path / "dagster.yaml").write_text("telemetry: {enabled: false}\n")
+    variables = clean_variables() | NO_TELEMETRY
+    variables |= {"DAGSTER_HOME": str(tmp_path), "PYTHONPATH": f"{PACKAGE.parent}:{PIPELINES}"}
+    command = [programs_of("dagster") / "python", "-B", "-c", "from dagster_reexecutions import main; main()"]
+    done = subprocess.run(command, cwd=tmp_path, env=variables, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr[-3_000:]
+    linked = json.loads(done.stdout.splitlines()[-1])
+    assert linked == {"all steps": True, "from failure": True, "only load": True, "only extract": False}
+
+
 @pytest.mark.parametrize("environment", ["prefect", "prefect-3.4"])
 def test_prefect_runs_are_monitored(company, environment):
     programs = programs_of(environment)

@@ -44,7 +44,7 @@ spec:
       name: job
       series: job
       scheduledAt: scheduled_at
-      labels: {finality.continues: parent_run_id}  # A retry or re-execution has a new run ID.
+      labels: {finality.continues: parent_run_id}  # The relay sends this only if the run repeats all unfinished steps.
       # A step whose process was killed never reports its ending.
       endsChildren: {dagster_event: [RUN_SUCCESS, RUN_FAILURE, RUN_CANCELED]}
     - where: {dagster_event: "STEP_*"}
