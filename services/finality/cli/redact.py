@@ -20,7 +20,7 @@ def redact(
 ) -> None:
     """Hide a job's message, output, URL, labels and action output from the API, pages, exports and later notifications.
 
-    This also covers its reruns.
+    This covers all jobs of the run: its reruns, and its retries under a new ID.
 
     Example: finality jobs redact acme/cron/prod/run/17 --reason "it printed a password"
     """

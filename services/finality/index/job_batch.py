@@ -13,7 +13,8 @@ from finality.index.filter_groups import KIND, Kind
 from finality.index.job_counts import Tallied, Tallies
 from finality.index.judge_jobs import delete_verdicts, judge_jobs
 from finality.index.packed_entries import intact, unpack
-from finality.index.past_entries import period_time, write_past
+from finality.index.past_entries import write_past
+from finality.index.period_time import period_time
 from finality.index.places import bounded_time, changed_ms
 from finality.index.recoveries import ChangedJob
 from finality.index.run_merging import decode_run, encode_inherited

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from finality.index.counting_rules import counts_as_release
 from finality.index.database import Database, sql_list
 from finality.index.missed_slots import MissedSlots, jobs_in_silence, jobs_near, rolling_schedule, span_of
-from finality.index.past_entries import period_time
+from finality.index.period_time import inherited_period_time, period_time
 from finality.index.places import bounded_time
 from finality.index.recoveries import ChangedJob, Recoveries
 from finality.index.rows import kept_rows
@@ -210,7 +210,9 @@ def _columns(one: _StoredRun, lead: int | None) -> tuple[Any, ...]:
     outcome = "SATISFIED" if success else run.outcome
     dated = run if success else one.first_miss or run
     owner = (run.origin[0], run.contract[0], one.series, run.member_key if one.series else "")
-    result = (category, run.state, at, run.took, outcome, dated.ended or dated.late_since or missed or at, missed)
+    retried_ns = 0 if success else inherited_period_time(run)
+    counted_ns = retried_ns or dated.ended or dated.late_since or missed or at
+    result = (category, run.state, at, run.took, outcome, counted_ns, missed)
     return one.job, one.number, *owner, *result, *span_of(one.execution), text, lead
 
 

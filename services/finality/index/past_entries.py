@@ -9,13 +9,12 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Sequence
 
-from finality.core.event import TRIGGER, UNSCHEDULED
 from finality.index.database import Database
 from finality.index.packed_entries import Packer, unpack
+from finality.index.period_time import period_time
 from finality.index.run_merging import decode_run, encode_inherited, inherit
 from finality.index.runs import StoredRun
 
-_SKEW = 3_600 * 10**9
 _LOSS = "complete since"
 _WRITE = (
     "insert into past values (?, ?, ?, ?, ?, ?) on conflict (id, number) do update set "
@@ -31,20 +30,6 @@ _STATEMENTS = (
     "insert into past select id, number, counted, place, entry, inherited from jobs join entries using (id) "
     """where instr(entry, '"kind":"amendment"')""",
 )
-
-
-def period_time(run: StoredRun) -> int:
-    """Return the time that assigns a run to a report period according to one entry: its slot, or else its ending.
-
-    A time well after the entry itself is ignored, because it would hide the run from the current period.
-    """
-    time = run.ended or run.late_since or run.began
-    if run.time and time > run.time_ns + _SKEW:
-        time = run.time_ns
-    # A backfill names an old slot, but does not fill it.
-    if 0 < run.slot_ns <= time + _SKEW and run.labels.get(TRIGGER) not in UNSCHEDULED:
-        time = run.slot_ns
-    return max(0, min(time, 2**62))
 
 
 def add_past_table(base: sqlite3.Connection) -> None:

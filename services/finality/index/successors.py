@@ -6,7 +6,7 @@ It does no I/O. `successor_links.py` applies it to the index, and dry runs apply
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from itertools import islice, pairwise
 from urllib.parse import unquote
 
@@ -17,9 +17,11 @@ from finality.core.contracts.finish_time import finish_time, finish_verdict
 from finality.core.contracts.quantity import format_duration
 from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.errors import Rejected
-from finality.core.event import CONTINUES, ENDED
+from finality.core.event import CONTINUES, ENDED, TRIGGER, UNSCHEDULED
 from finality.core.job_key import job_key, parse_job_key
+from finality.index.period_time import period_time
 from finality.index.runs import StoredRun
+from finality.index.timeline.adapter.host_slots import next_slot_begin
 from finality.index.timeline.adapter.succession import Succession
 
 _RETRIED_BY_NAME = (("gitlab", "job"), ("github", "job"), ("github", "check-run"))  # A retry keeps name and parent.
@@ -32,7 +34,7 @@ _TIME_LIMITS = ("deadline", "finishBy", "latency", "runTime")
 
 
 def links_of(job: str, parent: str, name: str, labels: Mapping[str, str]) -> tuple[str, ...]:
-    """Return a job's links. Jobs are one run if they share a link, or if the link of one is the key of the other."""
+    """Return a job's links. Jobs are linked if they share one, or if the link of one is the key of the other."""
     if CONTINUES in labels:
         key = parse_job_key(job)
         try:
@@ -48,49 +50,123 @@ def links_of(job: str, parent: str, name: str, labels: Mapping[str, str]) -> tup
     return ()
 
 
+def links_of_run(run: StoredRun) -> tuple[str, ...]:
+    """Return the links of a stored job."""
+    return links_of(run.job, run.parent, run.name, run.labels)
+
+
 def is_plain_continuation(run: StoredRun) -> bool:
     """Whether a job has only handed its work to a successor, without a failure or an exceeded time limit."""
     return run.phase == "CONTINUED" and run.reason != "RETRY" and not _is_late(run)
 
 
 def successions_of(
-    runs: Sequence[StoredRun], contract_of: Callable[[StoredRun], Contract | None], known: Mapping[str, Succession] = {}
+    runs: Sequence[StoredRun],
+    contract_of: Callable[[StoredRun], Contract | None],
+    known: Mapping[str, Succession] = {},
+    is_release_1_3: bool = False,
 ) -> dict[str, Succession]:
-    """Judge linked jobs as one run. Return each job's part in it by key, or nothing if they are separate runs.
+    """Divide linked jobs into runs, and judge each. Return every job's part by key, or nothing if the links are void.
 
-    `runs` are as their own entries describe them. `known` has the earlier results, from which the first of these jobs
-    takes what it knows about jobs before it.
+    `runs` are as their own entries describe them, in any order. `known` has the earlier results, from which the first
+    of these jobs takes what it knows about jobs before it. For `is_release_1_3`, see `counting_rules.py`.
     """
-    runs = sorted(runs, key=_order)
+    runs = sorted(runs, key=order_of)
+    keys = {run.job for run in runs}
     copies = {later.job for earlier, later in pairwise(runs) if _is_copy(later, earlier)}
-    tries = [run for run in runs if run.job not in copies]
-    if len(runs) < 2 or _are_namesakes(tries):
+    if len(runs) < 2 or _are_namesakes([run for run in runs if run.job not in copies]):
         return {}
-    counted = tries[0]
-    parts = {counted.job: _first_part(counted, contract_of(counted), known.get(counted.job))}
-    does_stand = False
-    for earlier, run in pairwise(tries):
-        contract = contract_of(run)
-        before = parts[earlier.job]
-        has_settled = _has_settled(earlier, run, contract_of(earlier))
+    parts: dict[str, Succession] = {}
+    current = _Run(runs[0], _resumed_part(runs[0], contract_of(runs[0]), known.get(runs[0].job), keys), contract_of)
+    for run in runs[1:]:
+        if run.job in copies:
+            current.add_copy(run)
+        elif is_release_1_3 or current.is_continued_by(run, keys):
+            current.add(run)
+        else:
+            parts |= current.parts()
+            current = current.next_run(run, keys)
+    parts |= current.parts()
+    return {key: replace(part, period_ns=0) for key, part in parts.items()} if is_release_1_3 else parts
+
+
+class _Run:
+    """The jobs of one run so far, in their order. `_last` is the latest that is no copy."""
+
+    def __init__(self, first: StoredRun, part: Succession, contract_of: Callable[[StoredRun], Contract | None]) -> None:
+        self._contract_of = contract_of
+        self._last = first
+        self._counted = first
+        self._does_stand = False
+        self._parts = {first.job: replace(part, is_checkpoint=CONTINUES in first.labels)}
+
+    def is_continued_by(self, run: StoredRun, keys: Collection[str]) -> bool:
+        """Whether the next linked job is a successor, and not the first job of another run."""
+        earlier = self._last
+        part = self._parts[earlier.job]
+        if earlier.phase == "CONTINUED":
+            return True
+        is_name_shared = _shares_name(earlier, run, keys)
+        if _has_completed(earlier, is_name_shared):
+            return False
+        if run.slot and part.slot:
+            return run.slot == part.slot
+        if run.labels.get(TRIGGER) == "scheduled" and run.slot_ns > (earlier.reported_end_ns or earlier.began):
+            return False
+        if not is_name_shared or run.labels.get(TRIGGER) in UNSCHEDULED:
+            return True
+        # A name alone does not distinguish a restart from the next run, so the times must.
+        contract = self._contract_of(earlier)
+        if run.appeared >= next_slot_begin(contract, int(part.slot or part.first_ns)):
+            return False
+        return not (0 < part.pause_ns <= 2 * _pause_ns(earlier, run) and _has_settled(earlier, run, contract))
+
+    def next_run(self, first: StoredRun, keys: Collection[str]) -> _Run:
+        """Start the run that follows this one."""
+        earlier = self._last
+        is_name_reused = _shares_name(earlier, first, keys) and _has_completed(earlier, True)
+        pause_ns = _pause_ns(earlier, first) if is_name_reused else self._parts[earlier.job].pause_ns
+        part = replace(_first_part(first, self._contract_of(first)), previous_run=self._counted.job, pause_ns=pause_ns)
+        return _Run(first, part, self._contract_of)
+
+    def add(self, run: StoredRun) -> None:
+        """Add a successor, which may stand for the run from now on."""
+        earlier = self._last
+        counted = self._counted
+        contract = self._contract_of(run)
+        before = self._parts[earlier.job]
+        has_settled = _has_settled(earlier, run, self._contract_of(earlier))
         if earlier is counted:
-            does_stand = _is_met(earlier) or (_has_failed(earlier) and (has_settled or _is_late(earlier)))
+            self._does_stand = _is_met(earlier) or (_has_failed(earlier) and (has_settled or _is_late(earlier)))
         is_end_unknown = earlier.phase != "CONTINUED" and earlier.phase in ENDED and not earlier.end
         part = _next_part(before, earlier, run, has_settled or is_end_unknown or _is_met(earlier))
-        part = replace(part, was_missed=before.was_missed or (does_stand and _has_failed(counted)))
-        parts[run.job] = replace(part, unmet=_unmet_limits(run, part, contract) if contract else {})
-        is_too_late = counted.phase == "CONTINUED" and _has_expired(counted, parts[counted.job])
-        if not is_too_late and _takes_over(run, counted, does_stand):
-            counted = run
-    return {
-        run.job: replace(
-            parts.get(run.job, Succession()),
-            counted_as="" if run is counted else counted.job,
-            others=tuple([other.job for other in runs if other is not run]) if run is counted else (),
-            has_successor=run is not tries[-1],
+        is_too_late = counted.phase == "CONTINUED" and _has_expired(counted, self._parts[counted.job])
+        if not is_too_late and _takes_over(run, counted, self._does_stand):
+            self._counted = run
+        self._last = run
+        self._parts[run.job] = replace(
+            part,
+            was_missed=before.was_missed or (self._does_stand and _has_failed(counted)),
+            unmet=_unmet_limits(run, part, contract) if contract else {},
+            is_checkpoint=self._counted is run and CONTINUES in run.labels,
         )
-        for run in runs
-    }
+
+    def add_copy(self, run: StoredRun) -> None:
+        """Add a job that only repeats the result of the last one."""
+        self._parts[run.job] = Succession(first_job=self._parts[self._last.job].first_job)
+
+    def parts(self) -> dict[str, Succession]:
+        """Return each job's part by key."""
+        counted = self._counted.job
+        return {
+            key: replace(
+                part,
+                counted_as="" if key == counted else counted,
+                others=tuple([other for other in self._parts if other != key]) if key == counted else (),
+                has_successor=key != self._last.job,
+            )
+            for key, part in self._parts.items()
+        }
 
 
 def apply_succession(run: StoredRun, part: Succession) -> None:
@@ -107,7 +183,7 @@ def apply_succession(run: StoredRun, part: Succession) -> None:
         run.delta = run.delta | dict.fromkeys(part.unmet, "UNMET")
 
 
-def _order(run: StoredRun) -> tuple[int, int, int, str]:
+def order_of(run: StoredRun) -> tuple[int, int, int, str]:
     """Order jobs by when they appeared. A copy follows its original, and numeric IDs break the remaining ties."""
     is_revoked = run.phase == "CONTINUED" and run.origin[1] == "slurm"  # All clusters get the job at the same time.
     return 0 if is_revoked else run.began, run.attempts or 0, len(run.job), run.job
@@ -132,9 +208,36 @@ def _are_namesakes(tries: Sequence[StoredRun]) -> bool:
     return key.source == "slurm" and sum(run.phase != "CONTINUED" for run in tries) > 1
 
 
-def _first_part(run: StoredRun, contract: Contract | None, known: Succession | None) -> Succession:
-    if known is not None and 0 < known.first_ns < run.appeared:
+def _has_completed(run: StoredRun, is_name_shared: bool) -> bool:
+    """Whether a job has left no work for a successor. A skipped one has, unless only a name links it to the next."""
+    return run.phase == "SUCCEEDED" or run.standing_success is not None or (is_name_shared and run.phase == "SKIPPED")
+
+
+def _shares_name(earlier: StoredRun, run: StoredRun, keys: Collection[str]) -> bool:
+    """Whether the labels of two jobs have a name in common that is none of these job keys."""
+    shared = set(links_of_run(earlier)).intersection(links_of_run(run)) if CONTINUES in run.labels else ()
+    return any(link not in keys for link in shared)
+
+
+def _pause_ns(earlier: StoredRun, run: StoredRun) -> int:
+    return max(0, run.appeared - (earlier.reported_end_ns or earlier.began))
+
+
+def _resumed_part(
+    run: StoredRun, contract: Contract | None, known: Succession | None, keys: Collection[str]
+) -> Succession:
+    """Return the part of the first of these jobs, with what it knew about the jobs that are not among them."""
+    part = _first_part(run, contract)
+    if known is None or not known.first_job:
+        return part
+    if known.first_job not in keys:
         return replace(known, unmet=_unmet_limits(run, known, contract) if contract else {})
+    if known.first_job == run.job and known.previous_run not in keys:
+        return replace(part, previous_run=known.previous_run, pause_ns=known.pause_ns)
+    return part
+
+
+def _first_part(run: StoredRun, contract: Contract | None) -> Succession:
     has_slot = bool(run.slot) and contract is not None and contract.expect is not None
     return Succession(
         attempts=run.attempts or 1,
@@ -143,6 +246,7 @@ def _first_part(run: StoredRun, contract: Contract | None, known: Succession | N
         deadline_since_ns=run.slot_ns if has_slot else run.appeared,
         finish_ns=finish_time(run.metrics.get(FINISH_METRIC)) or 0,
         slot=run.slot,
+        first_job=run.job,
     )
 
 
@@ -154,7 +258,14 @@ def _next_part(before: Succession, earlier: StoredRun, run: StoredRun, restarts:
         since_ns=run.appeared if restarts else before.since_ns,
         deadline_since_ns=run.appeared if restarts else before.deadline_since_ns,
         finish_ns=0 if _is_met(earlier) else before.finish_ns,
+        period_ns=before.period_ns or (_period_ns(earlier, before) if is_retry else 0),
+        previous_run="",
     )
+
+
+def _period_ns(run: StoredRun, part: Succession) -> int:
+    """Return the time at which reports count a run that ends with this job."""
+    return period_time(replace(run, slot=part.slot or run.slot))
 
 
 def _has_settled(earlier: StoredRun, run: StoredRun, contract: Contract | None) -> bool:

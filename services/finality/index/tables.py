@@ -12,7 +12,7 @@
 | `series` | a recurring job of a tenant, with the run that determines its status. A lower `rank` is more urgent |
 | `members` | an instance of a series with one value of each `splitBy` label; see `MemberRow` |
 | `reruns` | the key of a job, or an operator's request, that counts as an attempt of the job in the row `original` |
-| | or one of that job's links; see `successor_links.py` |
+| | or one of that job's links; see `linked_jobs.py` |
 | `tags` | the token of a label or a parent, mapped to the jobs that have it |
 | `seconds` | a second of log time, and how many jobs that ended in it met or missed their contract |
 | `hours` | the number of a tenant's jobs that ended in one hour with one outcome |

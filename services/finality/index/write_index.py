@@ -20,6 +20,7 @@ from finality.index.job_batch import Entry, Job, JobBatch
 from finality.index.job_counts import recount
 from finality.index.job_query import MISS
 from finality.index.judge_jobs import delete_verdicts
+from finality.index.linked_jobs import jobs_with_links
 from finality.index.move_renamed_runs import apply_aliases
 from finality.index.packed_entries import Packer, unpack
 from finality.index.past_entries import keep_entry, note_loss, set_fact
@@ -56,6 +57,7 @@ _MARK = (
     "do update set mark = excluded.mark, at = excluded.at, number = excluded.number"
 )
 _JUDGED = "insert into facts values (?, ?) on conflict (name) do update set text = excluded.text"
+_POSITIONS = ("verdicts", "links")  # The facts with these names say up to where this release has derived them.
 _SECOND = "second = ? and tenant = ? and source = ? and contract = ?"
 _NOT_PLAIN = (
     "select key from entries cross join jobs using (id) where partition = ? "
@@ -115,13 +117,12 @@ class IndexWriter:
         return dict(self._base.execute("select partition, mark from marks").fetchall())
 
     def restore_verdicts(self, partition: int) -> None:
-        """Judge a partition's jobs again if an earlier release has written to it, because that stores no verdicts."""
-        base = self._base
-        name = f"verdicts {partition}"
-        mark = base.execute("select at, number from marks where partition = ?", (partition,)).fetchone()
-        position = " ".join(map(str, mark or ()))
-        if base.execute("select 1 from facts where name = ? and text = ?", (name, position)).fetchone() or not mark:
+        """Derive again what an earlier release has stored differently or not at all, if it has written a partition."""
+        if self._position_to_restore("links", partition):
+            self._restore_links()
+        if not (position := self._position_to_restore("verdicts", partition)):
             return
+        base = self._base
         with base.writing():
             lost = base.execute("select job from verdicts where not exists (select 1 from jobs where id = job)")
             refresh_series(base, delete_verdicts(base, [job for (job,) in lost.fetchall()]))
@@ -132,7 +133,7 @@ class IndexWriter:
                 batch.judge_again(keys[start : start + _FORGOTTEN_AT_ONCE])
                 batch.flush()
         with base.writing():
-            set_fact(base, name, position)
+            set_fact(base, f"verdicts {partition}", position)
 
     def forget(self, partition: int) -> None:
         """Delete a partition's data. Its position is deleted first, so that an interrupted call is repeated."""
@@ -200,14 +201,13 @@ class IndexWriter:
                 older.judge_again(kept)
                 older.flush()
             base.executemany(_MARK, [(partition, *mark) for partition, mark in marks.items()])
-            base.executemany(_JUDGED, [(f"verdicts {one}", f"{at} {number}") for one, (_, at, number) in marks.items()])
+            for name in _POSITIONS:
+                base.executemany(_JUDGED, [(f"{name} {one}", f"{at} {last}") for one, (_, at, last) in marks.items()])
             for partition, position in backfills.items():
                 set_fact(base, f"{_BACKFILL}{partition}", position.decode())
             if ended:
                 self._count(ended)
-            if restored := self._ended_of(jobs.links.restored):
-                self._count(restored)
-            self._uncount(jobs.links.withdrawn)
+            self._recount(jobs.links)
         self.rows += len(entries)
 
     def set_aliases(self, aliases: Aliases) -> None:
@@ -276,6 +276,37 @@ class IndexWriter:
     def close(self) -> None:
         """Close the connection."""
         self._base.close()
+
+    def _position_to_restore(self, name: str, partition: int) -> str:
+        """Return a partition's position if the fact with this name is not current for it, or else ""."""
+        mark = self._base.execute("select at, number from marks where partition = ?", (partition,)).fetchone()
+        position = " ".join(map(str, mark or ()))
+        sql = "select 1 from facts where name = ? and text = ?"
+        return "" if self._base.execute(sql, (f"{name} {partition}", position)).fetchone() else position
+
+    def _restore_links(self) -> None:
+        """Divide the linked jobs of all partitions into runs again, because a link can cross partitions."""
+        base = self._base
+        marks = base.execute("select partition, at, number from marks").fetchall()
+        keys = jobs_with_links(base)
+        for start in range(0, len(keys), _FORGOTTEN_AT_ONCE):
+            with base.writing():
+                batch = JobBatch(base, self._contract_of)
+                links = SuccessorLinks(base, batch, self._contract_of)
+                batch.load(some := keys[start : start + _FORGOTTEN_AT_ONCE])
+                for job in filter(None, map(batch.get, some)):
+                    links.note(job.run.job, job.run)
+                links.join()
+                batch.flush()
+                self._recount(links)
+        with base.writing():
+            base.executemany(_JUDGED, [(f"links {partition}", f"{at} {number}") for partition, at, number in marks])
+
+    def _recount(self, links: SuccessorLinks) -> None:
+        """Update the table `seconds` for the jobs that have started or stopped standing for their runs."""
+        if restored := self._ended_of(links.restored):
+            self._count(restored)
+        self._uncount(links.withdrawn)
 
     def _finish_migration(self) -> None:
         """Reclassify the unusual jobs and recount. A migrated file's entries are not packed, so SQL can search them."""

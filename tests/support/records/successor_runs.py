@@ -61,8 +61,6 @@ SUCCESSOR_RUNS = {
     "retry by hand fails": SuccessorRun("gitlab", _jobs("failed", "failed", 4, 5), "VIOLATED"),
     "retry by hand is running": SuccessorRun("gitlab", _jobs("failed", "running", 4, None), "VIOLATED"),
     "retry is cancelled": SuccessorRun("gitlab", _jobs("failed", "canceled"), "VIOLATED"),
-    "repeat is cancelled": SuccessorRun("gitlab", _jobs("success", "canceled", 4, 5), "SATISFIED"),
-    "repeat fails": SuccessorRun("gitlab", _jobs("success", "failed", 4, 5), "VIOLATED"),
     "copy": SuccessorRun(
         "github",
         [github_job(1, 1, "success", 0, 0, 1), github_job(2, 2, "success", 4, 0, 1)],

@@ -9,7 +9,7 @@ import pytest
 from finality.index import find_jobs
 from finality.index.job_query import JobQuery
 from finality.index.packed_entries import Packer, unpack
-from finality.index.past_entries import period_time
+from finality.index.period_time import period_time
 from finality.index.read_index import IndexReader
 from finality.index.report_queries import PeriodJobs
 from finality.index.series_members import DAY

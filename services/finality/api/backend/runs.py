@@ -27,7 +27,7 @@ from finality.index.reuse_service_index import await_index, indexed_tips
 from finality.index.rows import Row
 from finality.index.run_merging import merge_entries
 from finality.index.runs import RUN_ENTRY_KINDS, StoredRun
-from finality.index.successors import links_of
+from finality.index.successors import links_of_run
 from finality.index.timeline.adapter.version_4.inherited_results import is_reopened
 from finality.site.jobs import Coverage, history_of, latest_entries, saved_job
 from finality.site.open_site import OpenSite
@@ -129,7 +129,7 @@ class RunStore:
 
     def counted_as(self, run: StoredRun) -> str:
         """Return the key of the other job that stands for this job's run, or "". No index is built for it."""
-        is_linked = run.phase == "CONTINUED" or links_of(run.job, run.parent, run.name, run.labels)
+        is_linked = run.phase == "CONTINUED" or links_of_run(run)
         index = self._current_index(_INDEX_WAIT_S) if is_linked and not run.counted_as else None
         row = index.job(run.job) if index is not None else None
         return (run if row is None else row.run).counted_as

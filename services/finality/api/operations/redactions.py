@@ -15,6 +15,7 @@ from finality.core.event import ORDER_LABEL
 from finality.core.job_key import parse_job_key
 from finality.features.redaction.records import REDACTIONS, Redaction
 from finality.index.job_query import JobQuery
+from finality.index.run_jobs import jobs_of_run
 from finality.settings.scrubbing import scrub
 
 _MAX_REASON = 200  # characters
@@ -23,7 +24,7 @@ _MAX_RUNS = 100  # of one action request
 
 @implements(declared.redact_job)
 def redact_job(caller: Caller, backend: Backend, key: str, reason: str = "") -> None:
-    """Mark a job and its reruns as redacted. The validator marks those that are reported later.
+    """Mark all jobs of a run as redacted. The validator marks those that are reported later.
 
     The job must be in the job index or in the log, whose retention periods differ.
     """
@@ -35,13 +36,15 @@ def redact_job(caller: Caller, backend: Backend, key: str, reason: str = "") -> 
         raise NotFound(unknown_job_text(key))
     tenant = parse_job_key(key).tenant
     backend.notes.put(REDACTIONS, key, Redaction(tenant, scrub(reason)))
-    for rerun in sorted({*found.run.reruns, *_requested_runs(backend, key)} - backend.notes.redacted() - {key}):
-        backend.notes.put(REDACTIONS, rerun, Redaction(tenant, scrub(reason), rerun_of=key))
+    jobs = {*backend.runs.complete_index().ask(jobs_of_run, key).keys, *found.run.reruns}
+    jobs |= {started for job in jobs for started in _requested_runs(backend, job)}
+    for other in sorted(jobs - backend.notes.redacted() - {key}):
+        backend.notes.put(REDACTIONS, other, Redaction(tenant, scrub(reason), rerun_of=key))
 
 
 @implements(declared.undo_redaction)
 def undo_redaction(caller: Caller, backend: Backend, key: str) -> None:
-    """Remove a job's redaction and those that its reruns have from it, so that their text is shown again."""
+    """Remove a job's redaction and those that the other jobs of its run have from it, so that their text is shown."""
     caller.require_job(key)
     if REDACTIONS.get(backend.notes.records, key, backend.now_ns()) is None:
         raise NotFound(f"job {key} is not redacted; 'finality audit --kind redaction' lists the redactions")

@@ -47,7 +47,7 @@ spec:
       id: [after.job_execution_id, after.JOB_EXECUTION_ID]
       labels:
         job_instance: [after.job_instance_id, after.JOB_INSTANCE_ID]
-        # A restart is a new execution of the same job instance.
+        # A restart is a new execution of the same job instance. Finality separates the runs that reuse an instance.
         finality.continues: {from: [after.job_instance_id, after.JOB_INSTANCE_ID], cel: "'instance-' + string(value)"}
     - where: {source.table: ["*step_execution", "*STEP_EXECUTION"]}
       kind: step

@@ -43,10 +43,13 @@ class RecordedSuccessors:
             for key, part in parts.items():
                 apply_succession(runs[key], part)
                 self.joined[key] = runs[key]
-            for deciding in (runs[key] for key, part in parts.items() if not part.counted_as):
-                result = {name: getattr(deciding, name) for name in _RESULT}
-                counted = next((run for run in (deciding, *map(runs.__getitem__, parts)) if run.contract[1]), deciding)
-                results |= {key: result | {"counted_as": counted.job} for key in parts} | {counted.job: result}
+            members = defaultdict[str, list[StoredRun]](list)  # by the job that stands for their run, which comes first
+            for key, part in sorted(parts.items(), key=lambda item: bool(item[1].counted_as)):
+                members[part.counted_as or key].append(runs[key])
+            for own in members.values():
+                result = {name: getattr(own[0], name) for name in _RESULT}
+                counted = next((run for run in own if run.contract[1]), own[0]).job
+                results |= {run.job: result | {"counted_as": counted} for run in own} | {counted: result}
         return results
 
     def _groups(self) -> Iterator[list[str]]:

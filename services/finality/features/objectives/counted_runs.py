@@ -18,7 +18,7 @@ from finality.features.objectives.documents import ExcusedRun
 from finality.features.objectives.objective_history import version_of
 from finality.features.objectives.report_inputs import ReportInputs
 from finality.index.job_query import OPEN
-from finality.index.past_entries import period_time
+from finality.index.period_time import inherited_period_time, period_time
 from finality.index.read_index import Row
 from finality.index.report_queries import JobEntries, PeriodJobs, Place
 from finality.index.runs import StoredRun
@@ -147,6 +147,6 @@ class ContractRuns:
         runs = []
         for entries in split_runs(job.rows):
             execution = execution_of([run for _, run in entries], self._contract_of)
-            time = self._moved_slots.get(job.id) or period_time(entries[0][1])
+            time = self._moved_slots.get(job.id) or inherited_period_time(entries[-1][1]) or period_time(entries[0][1])
             runs.append(CountedRun(entries, time, judge(execution).category, execution))
         return runs

@@ -8,7 +8,7 @@ from finality.calendar.compiled import schedule_of
 from finality.core.event import ENDED, TRIGGER, UNSCHEDULED
 from finality.features.objectives.counted_runs import ContractRuns, CountedRun
 from finality.features.schedules.validation_and_slots import fault_of, slots
-from finality.index.past_entries import period_time
+from finality.index.period_time import period_time
 from finality.index.report_queries import JobEntries
 from finality.index.runs import StoredRun
 from finality.index.series_members import DAY, is_placeholder_key

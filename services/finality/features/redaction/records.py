@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 class Redaction(msgspec.Struct, frozen=True):
     """The redaction of a job. The audit trail records who made it, and when.
 
-    `rerun_of` is the redacted job of which this one is a rerun. Undoing that job's redaction undoes this one too.
+    `rerun_of` is the job of the same run that a person has redacted. Undoing that job's redaction undoes this one too.
     """
 
     tenant: str
@@ -44,12 +44,12 @@ def redacted_in(notes: Notes) -> frozenset[str]:
     return _KEYS.get(notes, time.time_ns())
 
 
-def redact_rerun(notes: Notes, rerun: str, original: str, now: int) -> None:
-    """Redact a rerun if its original job is redacted. The validator calls this for each entry of a rerun."""
-    found = REDACTIONS.get(notes, original, now)
-    if found and found.tenant == parse_job_key(rerun).tenant and REDACTIONS.get(notes, rerun, now) is None:
-        inherited = Redaction(found.tenant, found.reason, original)
-        REDACTIONS.put(notes, rerun, inherited, now, by="finality validator", share=None)
+def inherit_redaction(notes: Notes, job: str, other: str, now_ns: int) -> None:
+    """Redact a job if another job of its run is redacted."""
+    found = REDACTIONS.get(notes, other, now_ns)
+    if found and found.tenant == parse_job_key(job).tenant and REDACTIONS.get(notes, job, now_ns) is None:
+        inherited = Redaction(found.tenant, found.reason, found.rerun_of or other)
+        REDACTIONS.put(notes, job, inherited, now_ns, by="finality validator", share=None)
 
 
 def redacted_at(site: OpenSite) -> frozenset[str]:

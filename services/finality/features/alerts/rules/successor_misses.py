@@ -15,14 +15,14 @@ def awaits_successor(run: StoredRun) -> bool:
 
 
 def counted_row(jobs: IndexReader, run: StoredRun, now_ms: int) -> Row | None:
-    """Return the job that stands for the run of this one, because its result can change without an entry of its own.
+    """Return the job that stands for the run of this one, because its result can change without an entry of its own."""
+    return _recent_row(jobs, run.counted_as, now_ms)
 
-    An old result is left out, because the outbox no longer knows that it has handled it.
-    """
-    row = jobs.job(run.counted_as) if run.counted_as else None
-    if row is None or row.run.is_rerun or (row.run.outcome and row.run.time_ns // 10**6 < now_ms - RETENTION_MS):
-        return None
-    return row
+
+def released_miss(jobs: IndexReader, run: StoredRun, outbox: Outbox, now_ms: int) -> Row | None:
+    """Return the unrecorded miss of the linked run before this job, which seemed to be its successor at first."""
+    row = _recent_row(jobs, run.succession.previous_run if run.succession else "", now_ms)
+    return row if row is not None and row.run.miss and not outbox.misses.find("subject", row.run.job) else None
 
 
 def end_replaced_misses(jobs: IndexReader, run: StoredRun, outbox: Outbox, now_ms: int) -> None:
@@ -32,3 +32,11 @@ def end_replaced_misses(jobs: IndexReader, run: StoredRun, outbox: Outbox, now_m
         row = jobs.job(job) if miss is not None and not miss.end_reason else None
         if row is not None and (run.outcome or run.miss or is_plain_continuation(row.run)):
             outbox.repaired(job, 0, now_ms, recovered_at=0 if run.miss else (run.ended or 0) // 10**6)
+
+
+def _recent_row(jobs: IndexReader, key: str, now_ms: int) -> Row | None:
+    """Return a job that stands for a run, unless the outbox no longer knows whether it has handled the result."""
+    row = jobs.job(key) if key else None
+    if row is None or row.run.is_rerun or (row.run.outcome and row.run.time_ns // 10**6 < now_ms - RETENTION_MS):
+        return None
+    return row

@@ -56,6 +56,17 @@ def host_slots_of(run: StoredRun, contract: Contract | None) -> HostSlots | None
     return HostSlots(host_of(run), bounds) if len(bounds) > 2 else None
 
 
+def next_slot_begin(contract: Contract | None, start_ns: int) -> int:
+    """Return when the slot or interval after that of a start begins, or `LATEST` without a schedule."""
+    if contract is None or (expect := contract.expect) is None:
+        return LATEST
+    try:
+        schedule = schedule_of(expect)
+        return start_ns + schedule.interval * 9 // 10 if is_rolling(expect) else _bounds(schedule, start_ns)[-1]
+    except ScheduleError:
+        return LATEST
+
+
 def _has_fixed_slots(contract: Contract | None) -> bool:
     return contract is not None and contract.expect is not None and not is_rolling(contract.expect)
 

@@ -6,11 +6,13 @@ import msgspec
 
 
 class Succession(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
-    """What a job takes from the other jobs of its run. All times are ns UTC, and 0 means unknown.
+    """What a job takes from the jobs that are linked to it. All times are ns UTC, and 0 means unknown.
 
-    One job stands for the run. It lists the `others`, and they name it in `counted_as`. `since_ns` is when the run
-    appeared or its limits last restarted, and `deadline_since_ns` is the same or the run's slot. `unmet` has the
-    expected and the actual text of each limit that the job keeps but the run exceeds.
+    The jobs of a run have the same `first_job`, and one of them stands for the run. It lists the `others`, and they
+    name it in `counted_as`. In a long run, these two fields are current only for the latest jobs.
+
+    `since_ns` is when the run appeared or its limits last restarted, and `deadline_since_ns` is the same or the run's
+    slot. `unmet` has the expected and the actual text of each limit that the job keeps but the run exceeds.
     """
 
     counted_as: str = ""
@@ -24,3 +26,8 @@ class Succession(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
     slot: str = ""
     was_missed: bool = False  # An earlier job's failure stood.
     unmet: dict[str, tuple[str, str]] = {}
+    first_job: str = ""  # Release 1.3 has stored neither this field nor the following ones.
+    period_ns: int = 0  # If an earlier job was retried, reports count the run at this time.
+    previous_run: str = ""  # A run's first job names the job that stands for the linked run before it.
+    pause_ns: int = 0  # The run's shared name was last used again this long after its work was complete.
+    is_checkpoint: bool = False  # The later jobs can be judged from this one, without the earlier ones.
