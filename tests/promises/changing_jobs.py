@@ -95,15 +95,16 @@ def rename(teams):
     ]
     before = audit_trail(teams)
     dry_run = json.dumps(body | {"dry_run": True}).encode()
-    planned = json.loads(teams.site.request("POST", "/api/v1/series/rename", tokens["operator"], dry_run)[1])
-    assert "only an admin may share it" in str(planned["remarks"])
+    status, refusal = teams.site.request("POST", "/api/v1/series/rename", tokens["operator"], dry_run)[:2]
+    assert (status, b"beta would see the runs of both series" in refusal) == (403, True)
+    planned = teams.request("acme", "series/rename", body | {"dry_run": True})
     assert "audit" not in str(planned), "another tenant's contract is not revealed"
     assert audit_trail(teams) == before
 
     wait_for_next_slot(teams)
     run(teams, new)  # The rename comes within the grace period of a slot that this run has filled.
     result = teams.command("series", "rename", old, new, "--reason", "new naming scheme")
-    assert result["contracts"] == ["report", old]
+    assert result["contracts"] == []
     assert result["audience"] is None
     teams.site.wait(5)
     moved, former = (teams.command("series", "show", name) for name in (new, old))
@@ -111,7 +112,8 @@ def rename(teams):
     assert [moved[field] for field in fields] == ["payments", ["#data"], ["beta"], ["report"], [old]]
     assert former == moved | {"renamed_to": new}
     assert moved["repeating_pause"]["every"] == "Sun 03:01"
-    assert [row["series"] for row in teams.request("acme", "silences")] == [new]
+    assert [row["series"] for row in teams.request("acme", "silences")] == [old]
+    assert len(teams.request("acme", f"silences?tenant=acme&series={new}")) == 1
     assert f"renamed to {new}" in audit_trail(teams)
     assert teams.command("series", "rename", old, new)["contracts"] == [], "repeating it is harmless"
     wait_for_next_slot(teams)
@@ -125,6 +127,22 @@ def rename(teams):
     run(teams, new)
     teams.site.wait(500)
     assert series_by_name(teams)[new]["status"] == "late", "the schedule has followed"
+
+
+def destinations_of_both_names(teams):
+    def destinations(name):
+        return teams.command("series", "show", name)["notify"]
+
+    for name, destination in (("old", "#data"), ("new", "#all")):
+        run(teams, name)
+        teams.command("series", "set", name, "--notify", destination)
+    teams.command("series", "rename", "old", "new")
+    assert destinations("new") == ["#all", "#data"]
+    teams.command("series", "rename", "old", "new", "--undo")
+    assert [destinations(name) for name in ("old", "new")] == [["#data"], ["#all"]]
+    teams.command("series", "rename", "old", "new")
+    teams.command("series", "set", "new", "--notify", "#data")
+    assert destinations("new") == ["#data"]
 
 
 def rename_out_of_a_pattern(teams):
@@ -199,12 +217,15 @@ def contract_in_a_rollout(teams):
     assert "rollout in progress" in rejection_message(teams, "delete", "load")
     result = teams.command("series", "rename", "load", "loader")
     assert result["contracts"] == []
-    assert "The contract load still names load, because it has a rollout in progress." in result["remarks"]
+    assert teams.command("series", "show", "loader")["renamed_from"] == ["load"]
 
 
 def no_one_to_notify(teams):
     # The receiver `analytics` selects only its own contracts, so this route leaves only the team's channel.
     teams.apply("acme", "load", expect={"cron": "0 3 1 7 *"}, alerts={"routes": [{"receivers": ["analytics"]}]})
+    assert [row["notifies_no_one"] for row in teams.request("acme", "series")["awaited"]] == [False]
+    teams.command("series", "set", "load", "--notify", "")  # This declines the last resort.
+    teams.site.wait(5)
     assert [row["notifies_no_one"] for row in teams.request("acme", "series")["awaited"]] == [True]
     job = run(teams, "load", "FAILED")
     run(teams, "other")
@@ -219,8 +240,7 @@ def no_one_to_notify(teams):
     assert not teams.command("series", "set", "load", "--notify", "#data")["notifies_no_one"]
     with patch("sys.stdin", Terminal("n\n")):
         assert teams.site.command("series", "set", "load", "--notify", "") == (1, "nothing was changed")
-    with patch("sys.stdin", Terminal("\n")):
-        assert teams.site.command("series", "monitor", "load", "--update", "--notify", "")[0] == 1
+    teams.command("series", "monitor", "load", "--update", "--notify", "", "--yes")  # The last resort remains.
     run(teams, "load")
     assert_failure_notifies(teams, "load")
 
@@ -382,6 +402,7 @@ STORIES = {
         host_keeps_the_old_name,
         pause_set_within_its_window,
         contract_in_a_rollout,
+        destinations_of_both_names,
         no_one_to_notify,
         delete,
         maintenance,

@@ -7,14 +7,17 @@ import json
 import sys
 import tempfile
 from pathlib import Path
+from unittest.mock import patch
 
 from promises.changing_jobs import EVERY_5_MINUTES, rejection_message, run, series_by_name, wait_for_next_slot
 from promises.configuration import Setup
 from promises.managed_series import Teams
+from promises.model import Fault
 from promises.virtual.lazy_routes import analyse_routes_lazily
 from promises.virtual.substitution import load_product
 
 AT_LEAST_ONE_ROW = {"metrics": {"rows": ">= 1"}}
+UUID = "0b7d2c1e-58a4-4f0d-9c55-3e6a1f20d7b9"
 
 
 def rename(teams, *words):
@@ -34,6 +37,11 @@ def statuses(teams):
 
 def selector(teams, contract):
     return teams.command("contracts", "show", contract, "--tenant", "acme")["document"]["spec"]["selector"]["series"]
+
+
+def settings(teams, name):
+    found = teams.command("series", "show", name)
+    return [found["owner"], found["shared_with"], bool(found["paused"])]
 
 
 def open_run_fails(teams):
@@ -88,15 +96,15 @@ def old_file_is_applied(teams):
     wait_for_next_slot(teams)
     run(teams, "load")
     rename(teams, "load", "import")
-    assert "was renamed to 'import'" in teams.apply("acme", "load", expect=EVERY_5_MINUTES)
-    assert selector(teams, "load") == "import"
+    teams.apply("acme", "load", expect=EVERY_5_MINUTES)
+    assert selector(teams, "load") == "load"
     teams.site.wait(450)
     assert messages(teams) == ["opened"]
     assert statuses(teams) == {"import": "late"}
 
 
 def each_host_stays_expected(teams):
-    """The pattern matches only the old name, so the contract stays as it is."""
+    """The pattern matches only the old name."""
     expect = EVERY_5_MINUTES | {"per": "series"}
     teams.apply("acme", "backups", selector={"series": "backup-*"}, splitBy=["host"], expect=expect)
     for names in (("backup-db", "backup-db"), ("dump", "backup-db"), ("dump",)):
@@ -160,6 +168,102 @@ def rename_is_undone(teams):
     check = teams.command("verify", "--report", str(report))
     assert check["ok"], check
     assert [part["changed"] for part in check["uncertified"] if part["part"] == "aliases"] == [["acme/load"]]
+
+
+def run_arrives_during_a_restart(teams):
+    teams.apply("acme", "load", targetState=AT_LEAST_ONE_ROW)
+    run(teams, "load", metrics={"rows": "5"})
+    teams.site.begin_fault(stop := Fault("stop", "reconciler", 0, 0))
+    rename(teams, "load", "import")
+    job = run(teams, "load", metrics={"rows": "0"})
+    teams.site.end_fault(stop)
+    teams.site.wait(120)
+    assert teams.outcome(job) == "VIOLATED"
+
+
+def mistaken_merge_is_undone(teams):
+    teams.apply("acme", "payroll", expect=EVERY_5_MINUTES)
+    teams.apply("acme", "load", alerts={"groupBy": "series"})
+    wait_for_next_slot(teams)
+    run(teams, "load", "FAILED")
+    run(teams, "payroll")
+    teams.command("series", "set", "load", "--owner", "data")
+    teams.command("series", "set", "payroll", "--owner", "finance")
+    teams.command("series", "share", "load", "--with", "beta")
+    teams.command("series", "pause", "load", "--for", "30d")
+    before = [settings(teams, name) for name in ("load", "payroll")]
+    rename(teams, "load", "payroll")
+    teams.site.wait(100)
+    assert settings(teams, "payroll") == ["finance", ["beta"], True]
+    assert messages(teams)[-1] == "recovered"
+
+    rename(teams, "load", "payroll", "--undo")
+    assert [settings(teams, name) for name in ("load", "payroll")] == before
+    teams.site.wait(400)
+    assert sorted(alert["series"] or alert["contract"] for alert in teams.request("acme", "job-alerts")) == [
+        "load",
+        "payroll",
+    ]
+
+
+def edits_apply_to_both_names(teams):
+    for name in ("load", "import"):
+        run(teams, name)
+        teams.command("series", "set", name, "--owner", name)
+        teams.command("series", "share", name, "--with", "beta")
+        teams.command("series", "pause", name, "--for", "1h")
+    rename(teams, "load", "import")
+    teams.command("series", "set", "import", "--owner", "new")
+    teams.command("series", "unshare", "import", "--with", "beta")
+    teams.command("series", "resume", "import")
+    teams.site.wait(5)
+    assert settings(teams, "import") == ["new", [], False]
+    assert teams.request("beta", "series/shared") == []
+
+
+def monitor_is_edited_after_a_rename(teams):
+    run(teams, "load")
+    teams.command("series", "monitor", "load", "--tenant", "acme", "--every", "1h", "--yes")
+    rename(teams, "load", "import")
+    teams.command("series", "monitor", "import", "--tenant", "acme", "--every", "2h", "--update", "--yes")
+    assert [one["name"] for one in teams.request("acme", "contracts")] == ["load"]
+
+
+def follow_up_survives_an_undo(teams):
+    teams.apply("acme", "load", followedBy=[{"series": "report", "within": "10m"}])
+    run(teams, "report")
+    rename(teams, "load", "import")
+    job = run(teams, "import")
+    rename(teams, "load", "import", "--undo")
+    run(teams, "report")
+    teams.site.wait(700)
+    assert teams.outcome(job) == "SATISFIED"
+    assert messages(teams) == []
+
+
+def ping_pairs_across_a_rename_and_an_edit(teams):
+    def ping(ending):
+        assert teams.site.request("GET", f"/api/v1/ping/{UUID}{ending}", teams.tokens["acme"], b"")[0] == 200
+
+    teams.apply("acme", "load", pingId=UUID, deadline="10m")
+    teams.site.wait(10)
+    ping("/start")
+    rename(teams, "load", "import")
+    teams.apply("acme", "load", selector={"series": "import"}, pingId=UUID, deadline="10m")
+    teams.site.wait(30)
+    ping("")
+    teams.site.wait(800)
+    assert messages(teams) == []
+    assert [len(row["runs"]) for row in series_by_name(teams).values()] == [1]
+
+
+def lost_note_is_written_again(teams):
+    """The API stops between the command and its note."""
+    run(teams, "load")
+    with patch("finality.features.series.editor.Editor.store_rename"):
+        rename(teams, "load", "import")
+    teams.site.wait(120)
+    assert statuses(teams) == {"import": "ok"}
 
 
 def failing_job_is_monitored(teams):
@@ -250,6 +354,13 @@ STORIES = {
         missed_slot_returns_with_an_undo,
         both_names_have_a_contract,
         rename_is_undone,
+        run_arrives_during_a_restart,
+        mistaken_merge_is_undone,
+        edits_apply_to_both_names,
+        monitor_is_edited_after_a_rename,
+        follow_up_survives_an_undo,
+        ping_pairs_across_a_rename_and_an_edit,
+        lost_note_is_written_again,
         failing_job_is_monitored,
         renamed_job_is_monitored,
         deletion_is_undone,

@@ -14,6 +14,11 @@ def test_an_upgrade_opens_no_alert_and_a_rollback_loses_no_run(tmp_path):
     take_turn("open_alerts", "after_second_upgrade", tmp_path)
 
 
+def test_a_stored_rename_moves_into_the_log_and_no_run_loses_its_contract(tmp_path):
+    take_turn("stored_renames", "before_upgrade", tmp_path, unpack_release(LAST_RELEASE, tmp_path))
+    take_turn("stored_renames", "after_upgrade", tmp_path)
+
+
 @pytest.mark.release
 def test_an_upgrade_from_release_1_2_opens_no_alert(tmp_path):
     take_turn("open_alerts", "before_upgrade", tmp_path, unpack_release("17e79ca2", tmp_path))

@@ -24,7 +24,6 @@ from finality.core.contracts.descriptive_fields import PROFILE_FIELDS
 from finality.core.contracts.quantity import format_duration
 from finality.core.error_line import error_line
 from finality.core.errors import Failed, UsageError
-from finality.core.series_aliases import REPORTED_AS
 from finality.features.series.documents import SeriesBreak, SeriesChanges, SeriesSettings, SharedSeries
 from finality.features.series.profile import parse_labels
 
@@ -320,8 +319,6 @@ def _show(series: SeriesSettings, as_json: bool) -> None:
         typer.echo("\n".join(f"{name:12} {plain(text)}" for name, text in rows.items() if text))
     if series.renamed_to:
         note(plain(f"this series was renamed to {series.renamed_to!r}; its former name still works"))
-    elif reported := series.labels.get(REPORTED_AS):
-        note(plain(f"the latest run was reported as {reported!r}, but its contract selects another name of the series"))
     if series.successor and period is None:
         missing = f"this series is missing, and the new series {series.successor!r} runs in its slots"
         command = shlex.join(["finality", "series", "rename", series.name, series.successor])

@@ -45,6 +45,11 @@ def check_tenant(name: str, where: str) -> str:
     return name
 
 
+def key_part(text: str) -> str:
+    """Return a tenant or another part of a job key as the key spells it."""
+    return quote(text, safe=_SAFE)
+
+
 def job_key(tenant: str, source: str, instance: str, kind: str, ident: str) -> str:
     """The key of a job. Raises `Rejected` (code KEY_EMPTY, KEY_NOT_TEXT or KEY_TOO_LONG)."""
     parts = (tenant, source, instance, kind, ident)

@@ -111,6 +111,11 @@ class Collection(Generic[_T]):
         """Return a counter that increases with each write or deletion in this collection."""
         return notes.changes_of(self.kind)
 
+    def require_room(self, notes: Notes, tenant: str, now: int) -> None:
+        """Raise `CollectionFull` if a new document of this tenant would be rejected."""
+        if self.limit is not None:
+            _require_room(notes.table(self.kind), self.limit, 1.0, tenant, now)
+
     def put(
         self,
         notes: Notes,

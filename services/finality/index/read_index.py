@@ -14,6 +14,7 @@ from typing import Concatenate, NamedTuple, ParamSpec, Protocol, TypeVar
 
 from finality.core.errors import Retry
 from finality.core.results.success_rate import Achieved
+from finality.core.series_aliases import Aliases
 from finality.index.count_outcomes import Counted, count_since, find_misses
 from finality.index.database import Database, IndexDamaged
 from finality.index.filter_groups import count_by_contract, count_by_outcome
@@ -36,6 +37,7 @@ from finality.index.read_in_log_order import Journal
 from finality.index.rows import LATEST, Row, read_rows, rows_by_id, rows_by_key
 from finality.index.runs import RunState
 from finality.index.series_table import find_series_id, rank_of_state
+from finality.index.stored_aliases import aliases_in
 from finality.index.tables import connect
 from finality.index.timeline.records import MissFacts
 from finality.index.timeline.verdicts import Verdict
@@ -149,6 +151,10 @@ class IndexReader:
         """Run a query function, such as those in `series_queries.py`, on a snapshot of the index."""
         with self._asking() as base:
             return query(base, *args, **named)
+
+    def aliases(self) -> Aliases:
+        """Return the former names of series, as the index has applied them."""
+        return self.ask(aliases_in)
 
     def page(self, query: JobQuery, limit: int, after: Cursor | None = None) -> tuple[list[Row], Cursor | None]:
         """Return a page of jobs, newest first, and the cursor of the next page, or None if this is the last."""

@@ -20,7 +20,7 @@ from finality.core.job_key import parse_job_key
 from finality.core.jobs.describing.description import MAX_LABELS
 from finality.core.jobs.entries import AttemptEntry
 from finality.core.log.cross_run_evidence import Findings
-from finality.core.series_aliases import REPORTED_AS, REPORTED_PREFIX, Aliases
+from finality.core.series_aliases import REPORTED_AS, REPORTED_PREFIX, Aliases, under_name
 from finality.index.miss_definition import miss_cause
 from finality.index.search_text import searchable, tag_of
 from finality.index.series_members import EXPECTED, Member, is_placeholder_key, member_of
@@ -74,6 +74,7 @@ class StoredRun(msgspec.Struct, gc=False):
     evidence: Findings | None = None
     attempt_history: tuple[AttemptEntry, ...] = ()
     fold: int = 0  # It is 7 if the run has labels and was first seen under that fold version.
+    reported_as: str = ""  # The fold sets this to the former name of the series, if the job has used one.
     split: tuple[str, ...] = ()  # The index sets this to the labels that decide its member; see `branches.py`.
     compares_hosts: bool = False  # The index sets this if the rule in `parallel_hosts.py` applies to the run.
     alias: str = ""  # The index sets this to the current name of the series, if the entry has another.
@@ -227,7 +228,7 @@ class StoredRun(msgspec.Struct, gc=False):
     @property
     def reported_series(self) -> str:
         """The series under which the job reported the run, whatever name its entry has."""
-        own = self.series or self.name
+        own = self.reported_as or self.series or self.name
         if self.metrics and len(self.labels) >= MAX_LABELS - 1:
             names = (name.removeprefix(REPORTED_PREFIX) for name in self.metrics if name.startswith(REPORTED_PREFIX))
             own = own and next(names, own)
@@ -238,8 +239,8 @@ class StoredRun(msgspec.Struct, gc=False):
         """The run as it would be if its job had reported the current name of its series."""
         if not self.alias:
             return self
-        name = self.alias if self.series in ("", self.name) else self.name
-        return replace(self, series=self.series and self.alias, name=name, alias="")
+        name, series = under_name(self.name, self.series, self.alias)
+        return replace(self, series=series, name=name, alias="")
 
     def alias_under(self, aliases: Aliases) -> str:
         """Return the value of the field `alias` under these aliases."""

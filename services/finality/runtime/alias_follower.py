@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from finality.clock import SystemClock
 from finality.core.errors import FinalityError, UsageError
-from finality.core.series_aliases import RENAMES, Aliases, aliases_of
+from finality.core.series_aliases import RENAMES, Aliases
 from finality.kafka.notes_tail import NotesTail
 from finality.runtime.service_log import SERVICE_LOG
 from finality.site.open_site import OpenSite
@@ -22,22 +22,23 @@ class AliasFollower:
         self._clock = SystemClock()
         self._tail: NotesTail | None = None
         self._aliases: Aliases | None = None
+        self.are_all_logged = True
         self._changes = 0
         self._read_at_ns = 0
         self._retry_at_ns = 0
 
-    def read(self, *, is_urgent: bool = False) -> Aliases | None:
+    def read(self) -> Aliases | None:
         """Return the aliases, or None if they have never been read. The object changes only when they do.
 
-        They may be two seconds old, unless `is_urgent` is set.
+        They may be two seconds old.
         """
         began_ns = self._clock.monotonic_ns()
-        if began_ns < self._retry_at_ns or (began_ns < self._read_at_ns and not is_urgent):
+        if began_ns < max(self._retry_at_ns, self._read_at_ns):
             return self._aliases
         site = self._site
         try:
             self._tail = self._tail or NotesTail({site.name: site.kafka}, site.names, RENAMES.kind)
-            self._tail.catch_up(may_lag=not is_urgent)
+            self._tail.catch_up(may_lag=True)
         except UsageError as error:
             text = f"renames of series are not followed; grant READ on the topic {site.names.notes}: {error}"
             SERVICE_LOG.event("renames_unread", text, "warning")
@@ -50,7 +51,9 @@ class AliasFollower:
             self._read_at_ns = began_ns + _EVERY_NS
             if self._aliases is None or self._changes != self._tail.notes.changes:
                 self._changes = self._tail.notes.changes
-                self._aliases = aliases_of(self._tail.notes, self._clock.wall_ns())
+                renames = RENAMES.all(self._tail.notes, self._clock.wall_ns()).values()
+                self._aliases = Aliases.of(renames)
+                self.are_all_logged = all(one.is_logged for one in renames)
         return self._aliases
 
     def close(self) -> None:

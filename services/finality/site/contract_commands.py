@@ -1,4 +1,4 @@
-"""Reads the commands about each contract from a site's control topic.
+"""Reads the commands about each contract and series from a site's control topic.
 
 The control topic is kept forever, and services poll it every few seconds. A process therefore reads each record once.
 """
@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from urllib.parse import unquote
 
 import msgspec
 
@@ -16,7 +17,7 @@ from finality.site.audit.control_tail import ControlTail, GivenCommand
 from finality.site.contract_changes import ContractChange, ContractHistory
 from finality.site.open_site import OpenSite
 
-__all__ = ["ContractChange", "ContractHistory", "contract_history", "contract_of", "last_commands"]
+__all__ = ["ContractChange", "ContractHistory", "contract_history", "contract_of", "last_commands", "logged_renames"]
 
 _SITES = 8  # The number of sites whose progress is cached.
 
@@ -37,6 +38,7 @@ class _Progress:
     def __init__(self) -> None:
         self.last: dict[tuple[str, str], CommandRecord] = {}
         self.all: list[tuple[tuple[str, str], GivenCommand]] = []
+        self.renames: dict[tuple[str, str], GivenCommand] = {}
         self.version_7_since = NEVER
         self._tail = ControlTail()
 
@@ -46,12 +48,16 @@ class _Progress:
         if self._tail.was_replaced:
             self.last = {}
             self.all = []
+            self.renames = {}
             self.version_7_since = NEVER
         elif commands:
             self.last = dict(self.last)  # Callers still hold the earlier one.
         for given in commands:
             if given.is_forced:  # After a forced failover, the contracts that still apply are sent again.
                 self.last = {}
+                self.renames = {}
+            if given.command.op == "rename":
+                self.renames[unquote(given.command.tenant), given.command.name] = given
             if given.command.op == "fold" and given.command.fold >= 7:
                 self.version_7_since = min(self.version_7_since, given.at * 10**6)
             if place := contract_of(given.command):
@@ -83,6 +89,16 @@ def last_commands(site: OpenSite) -> Mapping[tuple[str, str], CommandRecord]:
     """
     with _advanced(site) as progress:
         return progress.last
+
+
+def logged_renames(site: OpenSite) -> dict[tuple[str, str], GivenCommand] | None:
+    """Return the last rename command for each tenant and name, or None if the site cannot fold one yet.
+
+    Raises `DependencyError`.
+    """
+    with _advanced(site) as progress:
+        knows_renames = site.genesis.fold_version >= 7 or progress.version_7_since != NEVER
+        return dict(progress.renames) if knows_renames else None
 
 
 def contract_history(site: OpenSite, upto: tuple[int, int] | None = None) -> ContractHistory:

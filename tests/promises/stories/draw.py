@@ -179,15 +179,19 @@ class _StoryGenerator:
     def _add_renames(self):
         """Rename a series and perhaps undo that, or delete one and restore it."""
         rng = Random(f"{self._seed}/renames")  # A separate generator keeps the rest of the story stable.
+        traffic = Random(f"{self._seed}/traffic during renames")
         for name, share in () if self._is_calm else (("rename", 0.25), ("delete", 0.1)):
             if rng.random() >= share:
                 continue
             contract = rng.randrange(len(self._designs))
             at = rng.randint(1, len(self._steps))
             options = {"is_followed": True} if name == "rename" and rng.random() < 0.5 else {}
-            self._steps.insert(at, Step(name, contract, options))
+            during = traffic.choice(({}, {"during": "failed"}, {"during": "succeeded"})) if name == "rename" else {}
+            self._steps.insert(at, Step(name, contract, options | during))
             if name == "rename" and not options and rng.random() < 0.5:
-                self._steps.insert(rng.randint(at + 1, len(self._steps)), Step("undo_rename", contract))
+                self._steps.insert(rng.randint(at + 1, len(self._steps)), Step("undo_rename", contract, during))
+            elif options:
+                self._steps.insert(traffic.randint(at + 1, len(self._steps)), Step("select_new_name", contract))
 
     def _start(self):
         """Choose the start time. A story near a holiday or a daylight saving change gets a schedule in that zone."""

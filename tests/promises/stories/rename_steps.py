@@ -6,31 +6,56 @@ and sends. The other steps go on using the first name, as old scripts and contra
 
 from __future__ import annotations
 
+import json
+from copy import deepcopy
+from dataclasses import replace
 from math import inf
 
 from promises.model import Dismissal
-from promises.stories.contract_steps import apply, remove, wait_between_runs
+from promises.stories.contract_steps import apply, apply_version, remove, wait_between_runs
 from promises.stories.jobs import PROPAGATION_S
+from promises.stories.run_steps import run as run_step
 
 SUFFIX = "-renamed"
 
 
-def rename(player, contract, is_followed=False):
-    """Rename a series. With `is_followed`, its canonical events get the new name too, also those of an open run."""
+def rename(player, contract, is_followed=False, during=""):
+    """Rename a series. With `is_followed`, its canonical events get the new name too, also those of an open run.
+
+    `during` is the ending of a run that has just started at the time of the rename.
+    """
     job = contract.jobs[0]
     if job.series.key in player.renamed or job.is_retired or not _is_known(job):
         return False
-    yield from _rename(player, contract)
+    yield from _rename(player, contract, during)
     player.renamed[job.series.key] = is_followed
     return True
 
 
-def undo_rename(player, contract):
+def select_new_name(player, contract):
+    """Put the new name into the selector, as people do once their job reports it. A run may be open meanwhile."""
+    series = contract.jobs[0].series
+    if not player.renamed.get(series.key) or contract.terms is None:
+        return False
+    if contract.terms.spec["selector"].get("series") != series.name:
+        return False
+    design = replace(contract.design, revision=contract.design.revision + 1)
+
+    def send():
+        document = deepcopy(contract.version(design, contract.schedule_chosen_at)[0].document())
+        document["spec"]["selector"]["series"] += SUFFIX
+        yield from player.call("PUT", "contracts", contract.tenant, {"text": json.dumps(document)})
+
+    yield from apply_version(player, contract, design, contract.schedule_chosen_at, send)
+    return True
+
+
+def undo_rename(player, contract, during=""):
     """Undo a rename that the job has not followed."""
     job = contract.jobs[0]
     if player.renamed.get(job.series.key, True) or job.is_retired:
         return False
-    yield from _rename(player, contract, "--undo")
+    yield from _rename(player, contract, during, "--undo")
     del player.renamed[job.series.key]
     return True
 
@@ -67,13 +92,14 @@ def _is_known(job):
     return job.series.is_named and any(run.attempts and run.due > since for run in job.runs)
 
 
-def _rename(player, contract, *options):
+def _rename(player, contract, during, *options):
     series = contract.jobs[0].series
-    yield from wait_between_runs(player, contract)
+    yield from run_step(player, contract, ending=during) if during else wait_between_runs(player, contract)
+    yield from player.wait_for_site()
     yield from player.command(
         "series", "rename", series.name, series.name + SUFFIX, "--tenant", series.tenant, *options
     )
     yield player.now + PROPAGATION_S
 
 
-STEPS = (rename, undo_rename, delete)
+STEPS = (rename, select_new_name, undo_rename, delete)

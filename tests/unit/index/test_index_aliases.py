@@ -84,5 +84,5 @@ def test_totals_leave_out_hidden_series(tmp_path):
 
 def test_chains_of_renames_end_at_the_latest_name():
     renames = [Rename("acme", *names, at) for at, names in enumerate(["ab", "bc", "ca"])]
-    assert Aliases.of(renames[:2]).names("acme", "a") == ("c", "a", "b")
-    assert Aliases.of(renames).names("acme", "c") == ("a", "b", "c")
+    assert Aliases.of(renames[:2]).names("acme", "a") == ("c", "b", "a")
+    assert Aliases.of(renames).names("acme", "c") == ("a", "c", "b")

@@ -14,6 +14,7 @@ from finality.features.rollouts import commands as rollout_commands
 from finality.features.rollouts.rollout_state import Ledger
 from finality.site.active_site import give_command
 from finality.site.await_command import Answers, await_command
+from finality.site.contract_commands import logged_renames
 from finality.site.open_site import OpenSite
 
 CommandPlace = tuple[int, int]  # A command is identified by its epoch and its number.
@@ -32,6 +33,10 @@ class CommandStore:
     def partitions(self) -> int:
         """The number of partitions, each of which processes every command."""
         return self._open_site().genesis.partitions
+
+    def can_rename(self) -> bool:
+        """Whether the site's fold version knows the command that renames a series."""
+        return logged_renames(self._open_site()) is not None
 
     def send(self, command: CommandRecord) -> CommandPlace:
         """Assign a command its epoch and sequence number, append it to the control topic, and return both numbers."""

@@ -211,7 +211,7 @@ async def _ping(intake: _Intake, request: _Request, rid: str, tenant: str, order
         raise ClientException(f"host must have at most {_MAX_HOST} printable characters; pass $(hostname)")
     rid = rid or order
     with refusals():
-        name = await series_of_ping(contracts, tenant, check_name(name))
+        name, series = await series_of_ping(contracts, tenant, check_name(name))
         pairing = f"{name}@{host}" if host else name
         if event == "log":  # It does not change the run's state.
             if (body := await _body_of(request)) and outputs:
@@ -242,7 +242,9 @@ async def _ping(intake: _Intake, request: _Request, rid: str, tenant: str, order
             report.id, report.start = run.id, int(run.start)
             report.end = report.end and max(report.end, report.start)
         reports = [msgspec.structs.replace(report, phase=phase) for phase in phases]
-        await admission.send("canonical", [record_of(tenant, one, is_ping=True) for one in reports], sender)
+        await admission.send(
+            "canonical", [record_of(tenant, one, is_ping=True, series=series) for one in reports], sender
+        )
     if body and outputs:
         at_ns = report.end or report.start
         outputs.add(Reported(script_key(tenant, report), 0, at_ns, report.phase == "FAILED", [body.text()]))

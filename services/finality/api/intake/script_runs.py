@@ -63,7 +63,7 @@ def script_key(tenant: str, report: ScriptReport) -> str:
     return job_key(tenant, "script", "default", "run", f"{check_name(report.name)}@{report.id}")
 
 
-def record_of(tenant: str, report: ScriptReport, is_ping: bool = False, attempt: int = 1) -> Sent:
+def record_of(tenant: str, report: ScriptReport, is_ping: bool = False, attempt: int = 1, series: str = "") -> Sent:
     """Convert a script's report into a canonical source record. Raises `UsageError` for an invalid report.
 
     All end pings of a run have the same revision, so contradictory ones are treated as a conflict.
@@ -91,12 +91,12 @@ def record_of(tenant: str, report: ScriptReport, is_ping: bool = False, attempt:
             labels={name: value for name, value in labels.items() if value},
             message="" if report.phase == "SUCCEEDED" else report.message,
             metrics=report.metrics | dict.fromkeys(report.unreadable, UNREADABLE) | own_metrics,
-            name=report.name,
+            name=series or report.name,
             phase="RETRYING" if is_retrying else report.phase,
             precision="ns",
             reason=report.reason,
             revision=str((attempt - 1) * _REVISIONS + revision),
-            series=report.name,
+            series=series or report.name,
             start=start,
         )
         check_event(event)

@@ -150,10 +150,6 @@ def create_silence(caller: Caller, backend: Backend, silence: Silence) -> Stored
         is_implied = silence.tenant == "*" and len(own) == 1
         silence = replace(silence, tenant=exactly(caller.tenant("" if is_implied else silence.tenant)))
     silence = replace(silence, owner=silence.owner or caller.responsible("")[:_MAX_OWNER], reason=scrub(silence.reason))
-    former = backend.notes.series.aliases.former
-    renamed = {new for (tenant, old), new in former.items() if old == silence.series and silence.covers_tenant(tenant)}
-    if len(renamed) == 1:
-        silence = replace(silence, series=renamed.pop())
     check_silence(silence, backend.now_ms())
     ident = token_hex(4)
     backend.notes.put(SILENCES, ident, silence)

@@ -28,7 +28,7 @@ from finality.features.contracts.apply import Applied, Stored, differences
 from finality.features.contracts.files import load_all
 from finality.features.contracts.last_selected import last_selected_in
 from finality.features.schedules.expected_runs import Outlook, outlook
-from finality.features.series.contract_references import with_current_names
+from finality.features.series.contract_references import unused_selectors
 from finality.formats.document_files import DocumentFiles
 
 
@@ -43,14 +43,6 @@ def find_expected_runs(caller: Caller, backend: Backend, freshness: Freshness) -
     return list(outlook(contracts, backend.notes.timetables, backend.now_ns(), registry=backend.notes.series))
 
 
-def under_current_names(
-    backend: Backend, contracts: Sequence[Contract], warn: Callable[[Fault], None]
-) -> list[Contract]:
-    """Replace the former names of series in contracts whose tenants the caller may see."""
-    applied = cache(lambda: backend.contracts.as_set(Freshness.CURRENT).values())
-    return with_current_names(contracts, backend.notes.aliases(), applied, warn)
-
-
 @requires("operator")
 def store_contracts(
     caller: Caller, backend: Backend, contracts: Sequence[Contract], warn: Callable[[Fault], None]
@@ -58,7 +50,9 @@ def store_contracts(
     """Append the contracts that have changed. After an error, report which of them were stored."""
     for contract in contracts:
         caller.require_tenant(contract.tenant)
-    contracts = under_current_names(backend, contracts, warn)
+    applied = cache(lambda: backend.contracts.as_set(Freshness.CURRENT).values())
+    for fault in unused_selectors(contracts, backend.notes.aliases(), applied):
+        warn(fault)
     stored: list[Stored] = []
     try:
         return backend.commands.apply_contracts(contracts, warn, stored.append)
@@ -129,7 +123,6 @@ def compare_contracts(caller: Caller, backend: Backend, files: DocumentFiles) ->
     contracts = load_all(files, backend.tenant_of)
     for contract in contracts:
         caller.require_tenant(contract.tenant)
-    contracts = under_current_names(backend, contracts, lambda fault: caller.report(fault.render()))
     known = backend.contracts.as_set(Freshness.CURRENT)
     return [_difference(known.get((contract.tenant, contract.name)), contract) for contract in contracts]
 

@@ -10,7 +10,6 @@ from finality.api.backend.notes import private_notes
 from finality.api.declarations import folders as declared
 from finality.api.declarations.folders import FolderChanges
 from finality.api.operations.caller import Caller, implements
-from finality.api.operations.contracts import under_current_names
 from finality.api.operations.sources import check_remote_sources
 from finality.core.errors import UsageError
 from finality.core.notes import Notes
@@ -49,9 +48,6 @@ def _checked_documents(caller: Caller, backend: Backend, files: DocumentFiles) -
     for tenant, _ in (*documents.contracts, *documents.sources, *documents.policies):
         caller.require_tenant(tenant)  # A plan shows and prunes only the tenants of its documents.
     check_remote_sources(caller, backend, documents.sources.values())
-    contracts = list(documents.contracts.values())
-    for one in under_current_names(backend, contracts, lambda fault: documents.warnings.append(fault.render())):
-        documents.contracts[one.tenant, one.name] = one
     return documents
 
 

@@ -36,13 +36,14 @@ from finality.features.contracts.given import NONE, Given
 from finality.features.contracts.host_split import Split
 from finality.features.contracts.managed_elsewhere import management_warning, record_monitor
 from finality.features.contracts.sentences import listed, schedule_in_words
-from finality.features.contracts.series_draft import literal_pattern, offered_split
+from finality.features.contracts.series_draft import offered_split
 from finality.features.contracts.stored_runs import Effort, Period, is_placeholder, period_of
 from finality.features.contracts.suggest import Proposal, propose_contract, propose_edit, sentences_for, stored_runs_of
 from finality.features.contracts.written_form import document_of, written_form
 from finality.features.kubernetes.owners import Owner, owners_in
 from finality.features.schedules.validation_and_slots import next_slots
 from finality.features.series import destinations
+from finality.features.series.contract_references import selects_only
 from finality.features.series.destinations import DESTINATIONS, MAX_DESTINATIONS, Subject, allowed, is_destination
 from finality.features.series.profile import Routing
 from finality.features.series.settings_lookup import Registry
@@ -73,7 +74,7 @@ def show_terms(caller: Caller, backend: Backend, tenant: str, contract: str, ser
     found = next((one for one in applied if one.name == contract), None)
     if found is None:
         raise NotFound(f"there is no contract {contract[:80]!r}; run 'finality contracts list' to list them")
-    is_editable = _own_contracts(applied, series) == [found]
+    is_editable = _own_contracts(applied, backend.notes.aliases().names(tenant, series)) == [found]
     runs: list[StoredRun] = []
     split = None
     if series:
@@ -198,9 +199,15 @@ def _plan(
     name = overview.registry.aliases.current(tenant, name)
     row = overview.find(tenant, name)
     applied = _applied(caller, backend, tenant, freshness)
-    existing = _existing_contract(applied, name, row.latest.run if row else None)
+    aliases = overview.registry.aliases
+    own = _own_contracts(applied, aliases.names(tenant, name))
+    existing = (
+        own[0]
+        if own
+        else _selecting_contract(SelectorIndex(applied, lambda: aliases), name, row.latest.run if row else None)
+    )
     if is_update:
-        _require_editable(applied, name, existing)
+        _require_editable(own, name, existing)
     elif row is None and existing is None and given.cron in ("", NONE) and not given.every:
         raise NotFound(
             f"the series {name[:80]!r} has not run yet; give its schedule with --cron or --every, or check the "
@@ -216,7 +223,7 @@ def _plan(
     call = partial(_propose, overview.jobs, tenant, name, given, edited, others, period, backend.analysis_limits)
     proposal = _without_breaks(backend.analyse(caller.tenants, call), overview.registry, name)
     if not is_update and existing is not None and existing.version != proposal.contract.version:
-        advice = "add --update to change it" if _own_contracts(applied, name) == [existing] else "edit that contract"
+        advice = "add --update to change it" if own == [existing] else "edit that contract"
         raise UsageError(f"the series {name[:80]!r} already has the contract {existing.name}; {advice}")
     routing = overview.routing(tenant, name, row, contract=proposal.contract, destinations={subject: tuple(chosen)})
     routing = routing._replace(has_declined=destinations.has_declined(backend.notes.records, subject, backend.now_ns()))
@@ -231,14 +238,12 @@ def _applied(caller: Caller, backend: Backend, tenant: str, freshness: Freshness
     return [one.contract for one in visible_contracts(caller, backend, freshness) if one.contract.tenant == tenant]
 
 
-def _own_contracts(applied: list[Contract], name: str) -> list[Contract]:
-    """Return the contracts that can select only this series."""
-    pattern = literal_pattern(name)
-    return [one for one in applied if (glob := one.series or one.names) is not None and glob.pattern == pattern]
+def _own_contracts(applied: list[Contract], names: Sequence[str]) -> list[Contract]:
+    """Return the contracts that can select only the series with these names, for the latest name that has any."""
+    return next(filter(None, ([one for one in applied if selects_only(one, name)] for name in names)), [])
 
 
-def _require_editable(applied: list[Contract], name: str, existing: Contract | None) -> None:
-    own = _own_contracts(applied, name)
+def _require_editable(own: list[Contract], name: str, existing: Contract | None) -> None:
     if existing is None:
         raise NotFound(f"the series {name[:80]!r} has no contract; leave out --update to start monitoring it")
     if len(own) != 1:
@@ -249,17 +254,15 @@ def _require_editable(applied: list[Contract], name: str, existing: Contract | N
         raise UsageError(f"the series {name[:80]!r} has {problem}; edit the YAML, and use 'finality contracts apply'")
 
 
-def _existing_contract(applied: list[Contract], name: str, latest: StoredRun | None) -> Contract | None:
+def _selecting_contract(applied: SelectorIndex, name: str, latest: StoredRun | None) -> Contract | None:
     """Return the applied contract that already covers the series, or None.
 
     A second contract would either never apply or silently replace its requirements.
     """
-    if own := _own_contracts(applied, name):
-        return own[0]
     if latest is None:
-        return SelectorIndex(applied).select("script", "run", name, {}, name)
+        return applied.select("script", "run", name, {}, name)
     key = parse_job_key(latest.job)
-    return SelectorIndex(applied).select(key.source, key.kind, latest.name, latest.labels, latest.series, key.instance)
+    return applied.select(key.source, key.kind, latest.name, latest.labels, latest.series, key.instance)
 
 
 def _propose(

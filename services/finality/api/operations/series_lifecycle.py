@@ -7,11 +7,8 @@ repeated, so an operation that an outage has interrupted is completed by calling
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from hashlib import sha256
-
-from msgspec.structs import replace
 
 from finality.api.backend.backend import Backend
 from finality.api.backend.freshness import Freshness
@@ -25,25 +22,22 @@ from finality.api.operations.series import (
     find_series,
     series_tenant,
 )
-from finality.core.contracts.contract import Contract, ContractError, compile_contract
+from finality.core.contracts.contract import Contract, compile_contract
 from finality.core.errors import Forbidden, NotFound, UsageError
 from finality.core.event import MAX_SERIES
 from finality.core.series_aliases import RENAMES, Rename
 from finality.features.alerts.request_validation import exactly
 from finality.features.alerts.silences import SILENCES, Silence
-from finality.features.contracts.managed_elsewhere import record_monitor
 from finality.features.kubernetes.owners import owners_in
-from finality.features.series.contract_references import depends_on, selects_only, with_new_name
-from finality.features.series.destinations import MAX_DESTINATIONS, Subject, chosen
+from finality.features.series.contract_references import depends_on, selects_only
+from finality.features.series.destinations import Subject, chosen
 from finality.features.series.documents import AudienceWarning, SeriesChanges
-from finality.features.series.records import DELETIONS, SHARES, Deletion, series_id
-from finality.index.runs import LATEST
-from finality.index.series_queries import latest_real_runs
+from finality.features.series.logged_renames import rename_command
+from finality.features.series.records import DELETIONS, Deletion, series_id
 from finality.index.series_table import find_series_id
 from finality.index.timeline.records import MissFacts
 
-_UNDONE = "its rename was undone"
-_WAIT_S = 10.0  # for the partitions to process a changed contract
+_WAIT_S = 10.0  # for the partitions to process a command
 
 
 @implements(declared.rename_series)
@@ -64,6 +58,8 @@ def rename_series(
     if new_name == name:
         raise UsageError("the new name is the same as the old one; give the name under which the job now reports")
     tenant = series_tenant(caller, current_overview(backend), tenant, name)
+    if not backend.commands.can_rename():
+        raise UsageError("a rename must wait until the upgrade of this site is complete; see 'finality site status'")
     plan = (_UndoneRename if undo else _Rename)(caller, backend, tenant, name, reason, new_name)
     return plan.result if dry_run else plan.apply()
 
@@ -134,7 +130,7 @@ class _Plan:
             with EDITING:
                 step()
         self.backend.notes.flush()  # They are dated now, so the validator must not learn of them only after the wait.
-        self.await_contracts()
+        self.await_commands()
         return self.result
 
     def store_contracts(self, contracts: Sequence[Contract]) -> None:
@@ -143,13 +139,17 @@ class _Plan:
         stored = self.backend.commands.apply_contracts(contracts, lambda fault: None, lambda row: None)
         self._places += [row.place for row in stored]
 
-    def await_contracts(self) -> None:
-        """Wait until the partitions have processed the changes of contracts so far."""
+    def log_rename(self, name: str, new_name: str) -> None:
+        """Give a name its next one, or free it if `new_name` is empty. The validator writes the note if this fails."""
+        self._places.append(self.backend.commands.send(rename_command(self.tenant, name, new_name)))
+        rename = Rename(self.tenant, name, new_name, self.backend.now_ms(), is_copied=False, is_logged=True)
+        self.editor.store_rename(self.tenant, name, rename if new_name else None)
+
+    def await_commands(self) -> None:
+        """Wait until the partitions have processed the commands so far."""
         commands = self.backend.commands
         if self._places and len(commands.wait(max(self._places), _WAIT_S)) < commands.partitions:
-            self.result.remarks.append(
-                "Not all partitions have processed the contracts yet; see 'finality site status'."
-            )
+            self.result.remarks.append("Not all partitions have processed the change yet; see 'finality site status'.")
         self._places = []
 
     def undo_command(self, *words: str) -> str:
@@ -168,98 +168,17 @@ class _Plan:
 
     def silences(self, name: str) -> list[tuple[str, Silence, bool]]:
         """Return the ID and the document of each silence of the series, and whether it covers nothing else."""
+        names = self.registry.aliases.names(self.tenant, name)
         is_unique = self.caller.tenants is None and self.overview.tenants_of(name) == {self.tenant}
         return [
             (ident, silence, is_unique or silence.tenant == exactly(self.tenant))
             for ident, silence in sorted(SILENCES.all(self.registry.notes, self.registry.now_ns()).items())
-            if silence.series == name and not silence.alert and silence.covers_tenant(self.tenant)
+            if silence.series in names and not silence.alert and silence.covers_tenant(self.tenant)
         ]
 
 
-class _Move(_Plan):
-    """The steps that give one name of a series what another has."""
-
-    def plan_contracts(self, source: str, target: str, contracts: Iterable[Contract]) -> list[Contract]:
-        """Describe the replacement of the name in these contracts, and return the new versions.
-
-        A contract that keeps the name works as before, so none is an obstacle.
-        """
-        rival = next((one for one in self.own if selects_only(one, target)), None)
-        changed = []
-        for contract in contracts:
-            selects = selects_only(contract, source)
-            if selects and rival is not None:
-                self.result.remarks.append(
-                    f"The contract {contract.name} is not used, because {target} already has the contract {rival.name}."
-                )
-                selects = False
-            if not selects and not depends_on(contract, self.tenant, source):
-                continue
-            why = self.obstacle(contract)
-            try:
-                new = with_new_name(contract, source, target, in_selector=selects)
-            except ContractError as error:
-                why = f"it would be invalid ({error.faults[0].render()})"
-            if why:
-                self.result.remarks.append(f"The contract {contract.name} still names {source}, because {why}.")
-                continue
-            changed.append(new)
-            self.result.contracts.append(contract.name)
-            self.add(f"The contract {contract.name} {'selects' if selects else 'refers to'} {target}.")
-        return changed
-
-    def change_contracts(self, changed: Sequence[Contract]) -> None:
-        """Store the result of `plan_contracts`."""
-        self.store_contracts(changed)
-        old = {contract.name: contract for contract in self.own}
-        for new in changed:
-            record_monitor(self.registry.notes, old[new.name], new, self.registry.now_ns(), self.backend.notes.write)
-
-    def plan_settings(self, source: str, target: str, is_merge: bool) -> None:
-        """Copy the settings, destinations, pauses and shares. In a merge, the target keeps its own too."""
-        tenant = self.tenant
-        old, own = (self.registry.settings(tenant, name) for name in (source, target))
-        fields = old.fields | own.fields if is_merge else dict.fromkeys(own.fields, "") | old.fields
-        labels = old.labels | own.labels if is_merge else dict.fromkeys(own.labels, "") | old.labels
-        self.editor.described(tenant, target, fields, labels)
-        subject = Subject(tenant, "series", target)
-        notified = {*self.destinations(subject._replace(name=source)), *(self.destinations(subject) * is_merge)}
-        if len(notified) > MAX_DESTINATIONS:
-            raise UsageError(
-                f"the series would have {len(notified)} destinations; remove all but {MAX_DESTINATIONS} first"
-            )
-        self._steps += [
-            partial(self.editor.describe, tenant, target, fields, labels),
-            partial(self.editor.store_destinations, subject, tuple(sorted(notified))),
-            partial(self.editor.copy_breaks, tenant, source, target, keeps_own=is_merge),
-        ]
-        shared, own_shared = (self._stored_shares(name) for name in (source, target))
-        if is_merge and shared - own_shared and not self.caller.principal.may("admin"):
-            names = ", ".join(sorted(shared - own_shared))
-            self.result.remarks.append(f"{target} is not shared with {names}, because only an admin may share it.")
-        else:
-            self._steps.append(
-                partial(self.editor.store_shares, tenant, target, shared | own_shared if is_merge else shared)
-            )
-
-    def plan_silences(self, source: str, target: str, keeps_source: bool = False) -> None:
-        """Move or copy the silences."""
-        put = partial(self.backend.notes.put, SILENCES)
-        for ident, silence, is_own in self.silences(source):
-            moved = replace(silence, series=target, tenant=exactly(self.tenant))
-            if is_own and not keeps_source:
-                self.add(f"The silence {ident} moves to {target}.", partial(put, ident, moved))
-            else:
-                copy = sha256(repr((ident, self.tenant, target)).encode()).hexdigest()[:8]
-                self.add(f"{target} gets the copy {copy} of the silence {ident}.", partial(put, copy, moved))
-
-    def _stored_shares(self, name: str) -> set[str]:
-        share = SHARES.get(self.registry.notes, series_id(self.tenant, name), self.registry.now_ns())
-        return set(share.tenants if share else ())
-
-
-class _Rename(_Move):
-    """The steps of a rename. The alias is stored before the contracts change, so that no run falls between them."""
+class _Rename(_Plan):
+    """The steps of a rename. It only adds a name, so it changes no contract and no setting."""
 
     def __init__(self, caller: Caller, backend: Backend, tenant: str, name: str, reason: str, new_name: str) -> None:
         super().__init__(caller, backend, tenant, name, reason)
@@ -269,41 +188,47 @@ class _Rename(_Move):
             raise UsageError(
                 f"{new_name[:80]!r} is a former name of {holder[:80]!r}; use that name, or undo that rename"
             )
-        if source == new_name:  # The call is repeated, perhaps after an interruption.
-            self._steps.append(partial(self.change_contracts, self.plan_contracts(name, new_name, self.own)))
+        if source == new_name:
             self.add(f"{name} is already a former name of {new_name}.")
             return
+        RENAMES.require_room(self.registry.notes, tenant, backend.now_ns())
         is_merge = holder == new_name and self._is_in_use(new_name)
+        if is_merge:
+            self._check_merge(source, new_name)
         joined = f", together with what {new_name} already has" if is_merge else ""
         self.add(f"{new_name} continues the runs, alerts, settings, destinations and pauses of {source}{joined}.")
-        self.plan_settings(source, new_name, is_merge)
-        self.plan_silences(source, new_name)
-        changed = self.plan_contracts(source, new_name, self.own)
-        rename = Rename(tenant, source, new_name, backend.now_ms(), is_merge, tuple(self.result.contracts))
         self.add(
-            f"Runs and contracts that still use the name {source} work as before.",
-            partial(self.editor.store_rename, tenant, source, rename),
-            partial(self.editor.store_rename, tenant, new_name, None),
-            partial(self.change_contracts, changed),
+            f"Runs, contracts and silences can use either name, so {source} needs no change in your files.",
+            partial(self.log_rename, source, new_name),
         )
-        if self.overview.notifies_no_one(self.overview.routing(tenant, source, self.overview.find(tenant, source))):
-            own = self.overview.routing(tenant, new_name, self.overview.find(tenant, new_name))
-            if not is_merge or self.overview.notifies_no_one(own):
-                self.result.audience = AudienceWarning(audience_warning([new_name]))
-        if changed:
-            self.result.remarks.append("If you keep these contracts in files, change the name there too.")
+        if holder == source:  # The name must stay free when a failover repeats the last command about each name.
+            self._steps.append(partial(self.log_rename, new_name, ""))
+        names = (source, new_name) if is_merge else (source,)
+        routings = (self.overview.routing(tenant, one, self.overview.find(tenant, one)) for one in names)
+        if all(map(self.overview.notifies_no_one, routings)):
+            self.result.audience = AudienceWarning(audience_warning([new_name]))
         self.result.remarks.append(f"To undo this, run: {self.undo_command('rename', source, new_name)}")
 
     def _is_in_use(self, name: str) -> bool:
-        """Whether a name has runs, settings or a contract, and is more than what an undone rename has left."""
-        tenants = self.overview.tenants_of(name)
-        is_left_over = (period := self.registry.open_retirements.get((self.tenant, name))) and period.reason == _UNDONE
+        """Whether a name has runs, settings or a contract."""
         has_runs = self.overview.jobs.ask(find_series_id, self.tenant, name)
-        has_contract = any(selects_only(one, name) for one in self.own)
-        return bool(has_runs or has_contract or (self.tenant in tenants and not is_left_over))
+        return bool(has_runs) or self.tenant in self.overview.tenants_of(name)
+
+    def _check_merge(self, source: str, target: str) -> None:
+        shares = [set(self.registry.shared_with(self.tenant, name)) for name in (source, target)]
+        if names := ", ".join(sorted(shares[0] ^ shares[1])):
+            if not self.caller.principal.may("admin"):
+                raise Forbidden(f"{names} would see the runs of both series; ask an admin to rename or to unshare it")
+            self.result.remarks.append(f"The runs of both series are shared with {names}.")
+        if rival := next((one for one in self.own if selects_only(one, target)), None):
+            self.result.remarks += [
+                f"The contract {one.name} is not used, because {target} already has the contract {rival.name}."
+                for one in self.own
+                if any(selects_only(one, name) for name in self.registry.aliases.names(self.tenant, source))
+            ]
 
 
-class _UndoneRename(_Move):
+class _UndoneRename(_Plan):
     """The steps that undo a rename. Each run returns to the name under which its job reported it."""
 
     def __init__(self, caller: Caller, backend: Backend, tenant: str, name: str, reason: str, new_name: str) -> None:
@@ -314,23 +239,18 @@ class _UndoneRename(_Move):
             raise UsageError(f"the series {name[:80]!r} was not renamed to {new_name[:80]!r}; {actual}")
         if (current := self.registry.aliases.current(tenant, new_name)) != new_name:
             raise UsageError(f"{new_name[:80]!r} has since been renamed to {current[:80]!r}; undo that rename first")
-        self.add(f"{name} is a series of its own again, with the runs that were reported under that name.")
-        if not rename.is_merge:
-            self.plan_settings(new_name, name, is_merge=False)
-        self.plan_silences(new_name, name, keeps_source=rename.is_merge)
-        contracts = [one for one in self.own if one.name in rename.contracts or not rename.is_merge]
-        changed = self.plan_contracts(new_name, name, contracts)
-        self._steps += [partial(self.change_contracts, changed), self.await_contracts]
-        if any(one.renamed_to for one in self.registry.breaks(tenant, name)[-1:]):
-            self._steps.append(partial(self.editor.resume, tenant, name))
-        latest = self.overview.jobs.ask(latest_real_runs, tenant, new_name, LATEST, {}, 1)
-        is_used = any(row.run.reported_series == new_name for row in filter(None, map(self.overview.jobs.job, latest)))
-        if is_used or rename.is_merge:
-            self.result.remarks.append(f"Runs that are reported as {new_name} no longer have the contracts of {name}.")
-        else:
-            retire = partial(editor_for(backend, _UNDONE).retire, tenant, new_name)
-            self._steps += [partial(self.editor.store_shares, tenant, new_name, ()), retire]
-        self._steps.append(partial(self.editor.store_rename, tenant, name, None))
+        naming = [one for one in self.own if selects_only(one, new_name) or depends_on(one, tenant, new_name)]
+        if changed := next((one for one in naming if one.name in rename.contracts), None):
+            raise UsageError(
+                f"the rename has put {new_name[:80]!r} into the contract {changed.name}; "
+                f"apply that contract with the name {name[:80]!r} first"
+            )
+        self.add(
+            f"{name} is a series of its own again, with the runs that were reported under that name.",
+            partial(self.log_rename, name, ""),
+        )
+        self.result.remarks += [f"The contract {one.name} names {new_name}, so it stays with that." for one in naming]
+        self.result.remarks.append(f"Runs that are reported as {new_name} no longer have the contracts of {name}.")
 
 
 class _Deletion(_Plan):

@@ -53,7 +53,9 @@ def job_alert_routes(backend: Backend, access: Access) -> Router:
         caller = caller_of(request)
         if tenant and not caller.sees(tenant):
             return []
-        is_wanted = partial(_covers, backend.notes.listing, tenant, contract, series)
+        is_wanted = partial(
+            _covers, backend.notes.listing, tenant, contract, backend.notes.aliases().names(tenant, series)
+        )
         found = operations.list_silences(caller, backend, is_wanted=is_wanted)
         return [
             _silence_row(backend, ident, silence, operations.silence_advice(caller, backend, silence))
@@ -146,12 +148,12 @@ def _silence(asked: SilenceAsked, now_ms: int) -> Silence:
     )
 
 
-def _covers(listing: Listing, tenant: str, contract: str, series: str, silence: Silence) -> bool:
-    """Whether a silence covers this tenant, contract and series. An empty `tenant` matches every silence."""
+def _covers(listing: Listing, tenant: str, contract: str, names: tuple[str, ...], silence: Silence) -> bool:
+    """Whether a silence covers this contract and the series with these names. Without a tenant, each does."""
     if not tenant:
         return True
     has_profile = silence.series_owner or silence.labels
-    if has_profile and not any(map(silence.covers_profile, listing.profiles(tenant, series))):
+    if has_profile and not any(map(silence.covers_profile, listing.profiles(tenant, names[0]))):
         return False
     covers_contract = silence.covers(tenant, contract) if contract else silence.covers_tenant(tenant)
-    return silence.series in ("", series) and covers_contract
+    return silence.covers_series(names) and covers_contract

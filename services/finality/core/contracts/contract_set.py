@@ -119,12 +119,13 @@ class ContractSet(Mapping[Place, Contract]):
         return frozenset((place[0], row.owner) for place, row in self._outlines.items() if row.owner)
 
     @cached_property
-    def series_by_ping_id(self) -> dict[tuple[str, str], str]:
-        """Maps (tenant, `pingId`) to the series that its contract selects, or to "" if contracts disagree."""
-        found: dict[tuple[str, str], str] = {}
-        for (tenant, _), row in self._outlines.items():
-            if row.ping_id and found.setdefault((tenant, row.ping_id), row.series) != row.series:
-                found[tenant, row.ping_id] = ""
+    def series_by_ping_id(self) -> dict[tuple[str, str], tuple[str, str] | None]:
+        """Maps (tenant, `pingId`) to the name of its contract and to its series, or to None if contracts disagree."""
+        found: dict[tuple[str, str], tuple[str, str] | None] = {}
+        for (tenant, name), row in sorted(self._outlines.items()):
+            known = found.setdefault((tenant, row.ping_id), (name, row.series)) if row.ping_id else None
+            if known is not None and known[1] != row.series:
+                found[tenant, row.ping_id] = None
         return found
 
     @cached_property

@@ -9,10 +9,11 @@ The index can therefore only affect the speed of the choice.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import lru_cache
 
 from finality.core.contracts.contract import Contract, select
+from finality.core.series_aliases import NO_ALIASES, Aliases, under_name
 
 _FEW = 8  # contracts; up to this many, a scan is faster
 _PART = 4  # characters
@@ -20,11 +21,29 @@ _Key = tuple[str, ...]
 _ANY = ("any",)
 
 
-class SelectorIndex:
-    """An immutable index of contracts with distinct names."""
+def select_by_any_name(
+    choose: Callable[[str, str], Contract | None], name: str, series: str, names: Sequence[str]
+) -> tuple[str, Contract | None]:
+    """Return the contract of a job whose series has these names, after a name under which it selects the job.
 
-    def __init__(self, contracts: Iterable[Contract]) -> None:
+    `choose` takes a job's name and series. A contract for exactly the current name wins, and otherwise the most
+    specific one.
+    """
+    found = {one: contract for one in names if (contract := choose(*under_name(name, series, one)))}
+    if not found:
+        return series or name, None
+    current = found.get(names[0])
+    if current is not None and any(glob and glob.exact for glob in (current.series, current.names)):
+        return names[0], current
+    return max(found.items(), key=lambda item: item[1].specificity)
+
+
+class SelectorIndex:
+    """An immutable index of one tenant's contracts. A selector matches any name of a series in `aliases`."""
+
+    def __init__(self, contracts: Iterable[Contract], aliases: Callable[[], Aliases] = lambda: NO_ALIASES) -> None:
         self._all = list(contracts)
+        self._aliases = aliases
         self._filed: dict[_Key, list[Contract]] = {}
         if len(self._all) > _FEW:
             conditions = [_conditions(contract) for contract in self._all]
@@ -57,9 +76,13 @@ class SelectorIndex:
 
         The result equals that of scanning all contracts.
         """
-        return select(
-            self.candidates(source, kind, name, labels, series, instance), source, kind, name, labels, series, instance
-        )
+
+        def choose(name: str, series: str) -> Contract | None:
+            candidates = self.candidates(source, kind, name, labels, series, instance)
+            return select(candidates, source, kind, name, labels, series, instance)
+
+        names = self._aliases().names(self._all[0].tenant, series or name) if self._all else ()
+        return select_by_any_name(choose, name, series, names)[1] if len(names) > 1 else choose(name, series)
 
 
 class TenantContracts(dict[str, Contract]):

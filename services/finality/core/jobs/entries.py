@@ -47,6 +47,7 @@ class ControlEntry(msgspec.Struct, omit_defaults=True, tag="control", tag_field=
       long list is split over several entries, and all but the last have the op `sources`.
     - `topic`, `partition`, `since` and `upto` describe a closed gap, which covers the offsets since <= x < upto.
     - `tenant` and `upto` describe a limit on open jobs.
+    - `tenant`, `name` and `new_name` describe the rename of a series. Without `new_name`, the rename was undone.
     - `closed` is the number of jobs that a `close` command closed in this partition.
     """
 
@@ -59,6 +60,7 @@ class ControlEntry(msgspec.Struct, omit_defaults=True, tag="control", tag_field=
     generation: int = 0
     job: str = ""
     name: str = ""
+    new_name: str = ""
     partition: int = 0
     since: int = 0
     site: str = ""
@@ -122,6 +124,7 @@ class DeltaEntry(msgspec.Struct, omit_defaults=True, tag="delta", tag_field="kin
     word: str = ""
     attempt_history: tuple[AttemptEntry, ...] = ()
     fold: int = 0
+    reported_as: str = ""
 
 
 class CommandEntry(msgspec.Struct, omit_defaults=True, tag="command", tag_field="kind"):
@@ -190,6 +193,7 @@ class OutcomeEntry(msgspec.Struct, omit_defaults=True, gc=False):
     sender: str = ""
     attempt_history: tuple[AttemptEntry, ...] = ()
     fold: int = 0
+    reported_as: str = ""
 
     @property
     def verdict(self) -> tuple[object, ...]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
+from urllib.parse import quote, unquote
 
 import msgspec
 
@@ -58,6 +59,17 @@ def import_header(state: State, row: list[Any]) -> None:
     state.cascades = {root: int(timer) for root, timer in row[9]}
 
 
+def rename_key(tenant: str, name: str) -> str:
+    """Return the key of the item that has the next name of a renamed series."""
+    return f"n/{tenant}/{quote(name, safe='')}"
+
+
+def renamed_in(key: str) -> tuple[str, str]:
+    """Return the tenant and the name in a result of `rename_key`."""
+    _, tenant, name = key.split("/")
+    return tenant, unquote(name)
+
+
 def export_item(state: State, key: str) -> list[Any] | None:
     """Return the stored row of the state item `key`, which is neither a job nor the header, or None if the item does
     not exist.
@@ -76,6 +88,8 @@ def export_item(state: State, key: str) -> list[Any] | None:
         value = list(state.rollouts[rest]) if rest in state.rollouts else None
     elif kind == "l":
         value = [state.tenants.limits[rest]] if rest in state.tenants.limits else None
+    elif kind == "n":
+        value = [new_name] if (new_name := state.renames.get(renamed_in(key))) else None
     elif kind == "m":
         topic, _, partition = rest.rpartition("/")
         mark = state.marks.get((topic, int(partition)))
@@ -109,6 +123,8 @@ def import_item(state: State, key: str, row: list[Any]) -> None:
         state.rollouts[rest] = (row[0], row[1], row[2])
     elif kind == "l":
         state.tenants.set(rest, row[0], ())
+    elif kind == "n":
+        state.renames[renamed_in(key)] = row[0]
     elif kind == "m":
         topic, _, partition = rest.rpartition("/")
         state.marks[topic, int(partition)] = Coordinate(int(row[0]), row[1])

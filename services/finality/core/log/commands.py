@@ -11,6 +11,7 @@ from finality.core.log.accept_input import MAX_COMMAND, read_epoch_command
 from finality.core.log.genesis import Voters
 
 MAX_DEPTH = 64
+_MAX_NAME = 256  # characters
 
 
 _TOPIC_ID = re.compile(r"[!-~]{1,249}")
@@ -40,6 +41,10 @@ class CommandRecord(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unkn
     - rerun: `job`, `name` (the action, a line feed, and the requester), `upto` (seconds until the request expires)
     - rollout: `document`, `upto` (percent), `job` (its plan)
     - rollout-end: `tenant`, `name`, `job` (the reason)
+
+    Fold version 7 adds this one:
+
+    - rename: `tenant`, `name` (of a series), `job` (its new name, or "" to free the name)
     """
 
     epoch: int
@@ -94,6 +99,12 @@ def is_gap(command: CommandRecord) -> bool:
 def is_limit(command: CommandRecord) -> bool:
     """Whether a limit command has a valid tenant, spelled as in job keys, and a valid number of open jobs."""
     return _TENANT.fullmatch(command.tenant) is not None and 0 <= command.upto <= MAX_INT
+
+
+def is_rename(command: CommandRecord) -> bool:
+    """Whether a rename command has a valid tenant, spelled as in job keys, and two different names."""
+    has_names = 0 < len(command.name) <= _MAX_NAME and len(command.job) <= _MAX_NAME and command.name != command.job
+    return _TENANT.fullmatch(command.tenant) is not None and has_names
 
 
 def is_rerun(command: CommandRecord) -> bool:

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from finality.core.log.commands import CommandRecord, decode_command
 
 _Place = tuple[int, int]
-LASTING = ("contract", "contract-delete", "voters", "fold", "namespace", "limit", "rollout", "rollout-end")
+LASTING = ("contract", "contract-delete", "voters", "fold", "namespace", "limit", "rename", "rollout", "rollout-end")
 
 
 class _Metadata(msgspec.Struct):
@@ -94,6 +94,8 @@ def matter_of(command: CommandRecord) -> object:
         return "job", command.job
     if command.op == "limit":
         return "limit", command.tenant
+    if command.op == "rename":
+        return "rename", command.tenant, command.name
     if command.op in ("gap", "close"):
         return msgspec.json.encode(command)  # a command itself is not hashable
     return command.op

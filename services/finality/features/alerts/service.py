@@ -22,6 +22,7 @@ from finality.core.interfaces import Clock
 from finality.core.metrics import MetricSample
 from finality.core.note_collections import Derived
 from finality.core.notes import Followed
+from finality.core.series_aliases import RENAMES, aliases_of
 from finality.features.alerts.acknowledgements import ACKNOWLEDGEMENTS
 from finality.features.alerts.alert_state import ALERTS, DeliveryState, StoredAlert, short_name
 from finality.features.alerts.checkpoints import MARKS, Mark
@@ -126,7 +127,11 @@ class Alerting:
             for name, kind in self._kinds.items()
             if isinstance(kind, SlackBot)
         ]
-        self._choices = Derived(lambda notes, now_ns: TeamChoices(DESTINATIONS.all(notes, now_ns)), DESTINATIONS)
+        self._choices = Derived(
+            lambda notes, now_ns: TeamChoices(DESTINATIONS.all(notes, now_ns), aliases_of(notes, now_ns)),
+            DESTINATIONS,
+            RENAMES,
+        )
         self._outbox: Outbox | None = None
         self._revision = -1  # the revision of the notes that the outbox reflects
         self._cursors: dict[int, Mark] = {}

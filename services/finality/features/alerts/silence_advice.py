@@ -48,7 +48,8 @@ def pause_advice(silence: Silence, contracts: ContractSet, registry: Registry, t
 def _is_covered(silence: Silence, contract: Contract, registry: Registry) -> bool:
     """Whether the silence covers a series of the contract that has no repeating pause yet."""
     pattern = contract.series or contract.names
-    if silence.series and (pattern is None or not pattern.matches(silence.series)):
+    names = registry.aliases.names(contract.tenant, silence.series)
+    if silence.series and (pattern is None or not any(map(pattern.matches, names))):
         return False
     series = silence.series or named_series(contract)
     profile, _ = registry.describe(contract.tenant, series, contract, {})

@@ -6,7 +6,7 @@ notified when it ends.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from datetime import UTC
 from functools import lru_cache
 
@@ -65,6 +65,10 @@ class Silence(msgspec.Struct, frozen=True, omit_defaults=True):
         """Whether the silence's patterns match this tenant and contract."""
         return self.covers_tenant(tenant) and _glob(self.contract).matches(contract)
 
+    def covers_series(self, names: Container[str]) -> bool:
+        """Whether the silence concerns the series that has these names."""
+        return not self.series or self.series in names
+
     def covers_tenant(self, tenant: str) -> bool:
         """Whether the silence's tenant pattern matches this tenant."""
         return _glob(self.tenant).matches(tenant)
@@ -111,15 +115,15 @@ def silence_over(
     tenant: str,
     contract: str,
     now_ms: int,
-    series: str = "",
+    names: Container[str] = (),
     alerts: tuple[str, ...] = (),
     profile: Profile = NO_PROFILE,
 ) -> str:
-    """Return the ID of an active silence that covers this tenant, contract and series, or one of `alerts`, or ""."""
+    """Return the ID of an active silence that covers a series with these names, or one of `alerts`, or ""."""
     found = (
         ident
         for ident, row in silences.items()
-        if (row.alert in alerts if row.alert else row.series in ("", series) and row.covers(tenant, contract))
+        if (row.alert in alerts if row.alert else row.covers_series(names) and row.covers(tenant, contract))
         and row.covers_profile(profile)
         and row.until(now_ms)
     )
@@ -133,15 +137,13 @@ def silence_of_alert(
     ids: tuple[str, ...],
     aliases: Aliases = NO_ALIASES,
 ) -> str:
-    """Return the ID of an active silence if every series of the alert is silenced, or "". `ids` are the alert's IDs.
-
-    A rename moves a series' silences to its new name, which the alert may not have.
-    """
+    """Return the ID of an active silence if every series of the alert is silenced, or "". `ids` are the alert's IDs."""
     if not silences:
         return ""
 
     def silence_of(series: str) -> str:
-        return silence_over(silences, alert.tenant, alert.contract, now_ms, series, ids, alert.profile)
+        names = aliases.names(alert.tenant, series)
+        return silence_over(silences, alert.tenant, alert.contract, now_ms, names, ids, alert.profile)
 
-    found = [silence_of(one) or silence_of(aliases.current(alert.tenant, one)) for one in alert.all_series or ("",)]
+    found = [silence_of(one) for one in alert.all_series or ("",)]
     return found[0] if all(found) else ""

@@ -22,6 +22,7 @@ from finality.core.contracts.document import After, FollowedBy
 from finality.core.errors import FinalityError
 from finality.core.note_collections import Collection
 from finality.core.notes import Notes
+from finality.core.series_aliases import RENAMES, aliases_of
 from finality.features.series.overview import named_series
 from finality.features.series.records import SHARES
 from finality.features.series.settings_lookup import Registry
@@ -55,7 +56,7 @@ class _Series(msgspec.Struct, frozen=True):
 
 RECEIVER_NAMES = Collection("receiver-names", _Receivers, key=_ONLY, about="The names of the validator's receivers")
 SERIES_NAMES = Collection("series-names", _Series, key="TENANT", about="The names of a tenant's series")
-_KINDS: tuple[Collection[Any], ...] = (RECEIVER_NAMES, SERIES_NAMES, SHARES)
+_KINDS: tuple[Collection[Any], ...] = (RECEIVER_NAMES, SERIES_NAMES, SHARES, RENAMES)
 
 
 def publish_names(jobs: IndexReader, receivers: Mapping[str, ReceiverOptions], notes: Notes, now: int) -> None:
@@ -111,6 +112,7 @@ def _series_faults(contract: Contract, others: Sequence[Contract], notes: Notes,
         return
     names = (SERIES_NAMES.get(notes, contract.tenant, now) or _Series([])).names
     known = {*(names or ()), *(named_series(one) for one in (contract, *others) if one.tenant == contract.tenant)}
+    aliases = aliases_of(notes, now)
     fields: dict[str, abc.Collection[After | FollowedBy]] = {
         "after": terms.upstream,
         "followedBy": terms.followed_by.values(),
@@ -122,7 +124,11 @@ def _series_faults(contract: Contract, others: Sequence[Contract], notes: Notes,
                 if contract.tenant not in Registry(notes, lambda: now).shared_with(term.tenant, term.series):
                     reason = f"is {term.series!r}, which tenant {term.tenant} does not share with {contract.tenant}"
                     yield Fault(place, reason, "check 'finality series shared', or ask them to share it", warning=True)
-            elif term.series not in known and names is not None:
+            elif (
+                aliases.current(contract.tenant, term.series) not in known
+                and term.series not in known
+                and names is not None
+            ):
                 reason = f"is {term.series!r}, which has no known run in tenant {contract.tenant} yet"
                 advice = _suggestion(term.series, known) or "check the name with 'finality series list'"
                 yield Fault(place, reason, advice, warning=True)

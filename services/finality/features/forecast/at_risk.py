@@ -205,7 +205,9 @@ class Forecast:
         if not trigger or trigger == "scheduled":
             return True
         if contract.tenant not in self._selectors:
-            self._selectors[contract.tenant] = SelectorIndex(self._by_tenant[contract.tenant].values())
+            self._selectors[contract.tenant] = SelectorIndex(
+                self._by_tenant[contract.tenant].values(), self._jobs.aliases
+            )
         if (contract, run.group) not in self._has_scheduled:
             others = self._selectors[contract.tenant]
             self._has_scheduled[contract, run.group] = has_scheduled_run(self._jobs, contract, others, run.group)

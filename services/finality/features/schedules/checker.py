@@ -24,8 +24,9 @@ from finality.core.errors import IntegrityFault
 from finality.core.interfaces import Clock
 from finality.core.log.ticks import Gap
 from finality.core.notes import Followed
+from finality.core.series_aliases import NO_ALIASES
 from finality.features.schedules.contract_schedule import ContractSchedule, Surroundings
-from finality.features.schedules.contract_versions import Place
+from finality.features.schedules.contract_versions import ContractVersions, Place
 from finality.features.schedules.expected_runs import RETIRED_NS, TIMETABLES, Decided, decided_in, timetable_id
 from finality.features.schedules.input_runs import InputRuns, Rereader, read_runs
 from finality.features.schedules.long_past import LongPast
@@ -77,7 +78,8 @@ class ScheduleChecker:
         self._site = site
         self._clock = clock
         self._known_until = known_until
-        self._shared = Surroundings(notes, clock, not_judged, jobs, series)
+        versions = ContractVersions(lambda: series.aliases if series else NO_ALIASES)
+        self._shared = Surroundings(notes, clock, not_judged, jobs, series, versions=versions)
         self._unmatched: deque[tuple[Begun, bool]] = deque()  # The flag marks a run of a replaced version.
         self._schedules: dict[str, ContractSchedule] = {}  # by checkpoint ID
         self._matched: set[str] = set()  # These schedules have taken runs, and have not sent their evidence.

@@ -132,12 +132,11 @@ class ContractSchedule:
                     timetable.starts.learn(run)
         if not isinstance(timetable, PerSeries | Companions) or period.until != NEVER:
             return
-        aliases = self._follow_renames()
+        self._follow_renames()
         if is_new_version and isinstance(timetable, PerSeries):
             timetable.enrol_stored(list(self._stored_runs(timetable)))
         for note in timetable.notes():
-            owners = map(note.owner.named, aliases.names(self.place[0], note.owner.key[0]))
-            if not any(is_selected(timetable.contract, owner, self._selectors) for owner in owners):
+            if not is_selected(timetable.contract, note.owner, self._selectors):
                 timetable.retire(note.owner)
 
     def look_up(self, run: StartedRun) -> tuple[StartedRun, list[StartedRun]]:

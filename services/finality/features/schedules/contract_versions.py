@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
 from finality.core.contracts.contract import Contract, ContractError, compile_contract
 from finality.core.contracts.selector_index import SelectorIndex
+from finality.core.series_aliases import NO_ALIASES, Aliases
 from finality.features.schedules.started_runs import selectors_of
 from finality.site.contract_changes import ContractChange, ContractHistory
 
@@ -39,7 +40,8 @@ class ContractVersions:
     `current` has a selector index of each tenant's applied contracts.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, aliases: Callable[[], Aliases] = lambda: NO_ALIASES) -> None:
+        self._aliases = aliases
         self.current: Mapping[str, SelectorIndex] = {}
         self._applied: dict[Place, Contract] = {}
         self._versions: dict[Place, list[Version]] = {}
@@ -70,7 +72,7 @@ class ContractVersions:
         self._times = sorted(version.since for versions in self._versions.values() for version in versions)
         self._earlier = {}
         self._is_known = True
-        self.current = selectors_of(self._in_force(now_ns))
+        self.current = selectors_of(self._in_force(now_ns), self._aliases)
 
     def of(self, place: Place) -> Sequence[Version]:
         """Return a contract's versions, oldest first. Each version is the same object in every call."""
@@ -91,7 +93,8 @@ class ContractVersions:
         if count not in self._earlier:
             if len(self._earlier) >= _MAX_CACHED:
                 self._earlier.clear()
-            self._earlier[count] = selectors_of(self._in_force(self._times[count] - 1, with_removed=True))
+            contracts = self._in_force(self._times[count] - 1, with_removed=True)
+            self._earlier[count] = selectors_of(contracts, self._aliases)
         return self._earlier[count]
 
     def selectors_with(self, replacements: Sequence[Contract]) -> Mapping[str, SelectorIndex]:
@@ -101,7 +104,7 @@ class ContractVersions:
         tenants = {contract.tenant for contract in replacements}
         chosen = {place: contract for place, contract in self._applied.items() if contract.tenant in tenants}
         chosen |= {(contract.tenant, contract.name): contract for contract in replacements}
-        return selectors_of(list(chosen.values()))
+        return selectors_of(list(chosen.values()), self._aliases)
 
     def _in_force(self, time: int, with_removed: bool = False) -> list[Contract]:
         contracts = []

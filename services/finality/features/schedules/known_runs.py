@@ -39,7 +39,7 @@ def series_of_earlier_run(jobs: IndexReader, contract: Contract) -> str:
     if not (text := max(literals, key=len, default="")):
         return ""
     rows, _ = jobs.page(JobQuery(tenant=contract.tenant, text=text, phrase=searchable(text)), _MAX_MATCHES)
-    alone = SelectorIndex([contract])
+    alone = SelectorIndex([contract], jobs.aliases)
     return next((row.run.series for row in rows if _is_run_of(contract, alone, row.run)), "")
 
 
@@ -164,16 +164,20 @@ def _first_start(run: StoredRun) -> int:
 
 def _is_run_of(contract: Contract, others: SelectorIndex, run: StoredRun) -> bool:
     key = parse_job_key(run.job)
-    forms = (run, run.renamed) if run.alias else (run,)
-    chosen = (others.select(key.source, key.kind, one.name, one.labels, one.series, key.instance) for one in forms)
-    return any(one is contract for one in chosen) and not is_placeholder_key(run.job)
+    chosen = others.select(key.source, key.kind, run.name, run.labels, run.series, key.instance)
+    return chosen is contract and not is_placeholder_key(run.job)
 
 
 def known_runs(jobs: IndexReader, contract: Contract, others: SelectorIndex) -> Iterator[StartedRun]:
     """The latest stored runs that the contract would select among the tenant's other contracts."""
     pattern = contract.series or contract.names
     series = jobs.series_states(contract.tenant)
-    names = [name for name, (own, _) in series.items() if own == contract.name or (pattern and pattern.matches(name))]
+    aliases = jobs.aliases()
+    names = [
+        name
+        for name, (own, _) in series.items()
+        if own == contract.name or (pattern and any(map(pattern.matches, aliases.names(contract.tenant, name))))
+    ]
     limit = max(1, min(2 * MAX_OWNERS if contract.split_by else 20, _MAX_RUNS // max(1, len(names))))
     for name in names[:_MAX_RUNS]:
         for row in jobs.runs(RunQuery(contract.tenant, limit, name, newest_first=True)):

@@ -11,7 +11,7 @@ from finality.clock import NS_PER_S
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.errors import Retry
-from finality.core.event import Event
+from finality.core.job_key import parse_job_key
 from finality.core.jobs.describing.description import MAX_LABELS
 from finality.core.series_aliases import REPORTED_AS, Aliases
 from finality.features.schedules.example_job import example_series
@@ -29,7 +29,6 @@ from finality.index.runs import LATEST
 from finality.index.series_members import SILENCE
 from finality.index.series_queries import latest_real_run_of_contract, latest_real_runs
 from finality.site.audit.actor import acting_as
-from finality.sources.renamed_series import selecting_contract
 
 _Empty = list[tuple[int, Owner | None]]
 _Runs = Callable[[], Iterable[StartedRun]]
@@ -57,10 +56,12 @@ class SeriesSlots:
 
     def has_moved(self, contract: Contract, event: dict[str, Any], others: SelectorIndex) -> bool:
         """Whether another contract gets the runs of a missed slot's series, because it selects another of its names."""
-        slot = Event(job=event["job"], name=event["name"], series=event.get("series", ""), labels=event["labels"])
-        if len(self.aliases.names(contract.tenant, slot.series or slot.name)) == 1:
+        name = event["name"]
+        series = event.get("series", "")
+        if len(self.aliases.names(contract.tenant, series or name)) == 1:
             return False
-        _, chosen = selecting_contract(slot, self.aliases, others)
+        key = parse_job_key(event["job"])
+        chosen = others.select(key.source, key.kind, name, event["labels"], series, key.instance)
         return chosen is not None and chosen.name != contract.name
 
     def expected(self, timetable: Timetable, empty: _Empty, stored_runs: _Runs) -> _Empty:
@@ -177,7 +178,7 @@ class SeriesSlots:
         closes = timetable.closes_at(slot)
         interval = timetable.schedule.interval if timetable.schedule.is_rolling else 0
         tenant = timetable.contract.tenant
-        breaks = self._registry.all_breaks(tenant, self.aliases.current(tenant, series))
+        breaks = self._registry.all_breaks(tenant, series)
         for period in reversed([*(one for one in breaks.members if one.applies_to(dict(labels))), *breaks.periods]):
             # A run can end a retirement, and its interval starts at the whole second before it.
             opens = slot - interval if period.kind == "paused" else min(slot, slot - interval + NS_PER_S)

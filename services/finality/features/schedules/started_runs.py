@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from itertools import islice
 from typing import Any, Generic, NamedTuple, TypeVar
 
@@ -30,6 +30,7 @@ from finality.core.event import ENDED, ORDER_LABEL, TRIGGER, UNSCHEDULED, is_tim
 from finality.core.job_key import JobKey, parse_job_key
 from finality.core.jobs.describing.description import MAX_TEXT
 from finality.core.jobs.finished_jobs import FinishedJobs
+from finality.core.series_aliases import NO_ALIASES, Aliases
 from finality.features.schedules.run_facts import StartedRun
 from finality.features.schedules.slot_assignment import SKEW
 from finality.index.series_members import is_placeholder_key, member_of
@@ -339,9 +340,11 @@ def is_rerun(labels: Mapping[str, str]) -> bool:
     return bool(_REQUEST_ID.fullmatch(labels.get(ORDER_LABEL, "")))
 
 
-def selectors_of(contracts: list[Contract]) -> dict[str, SelectorIndex]:
+def selectors_of(
+    contracts: list[Contract], aliases: Callable[[], Aliases] = lambda: NO_ALIASES
+) -> dict[str, SelectorIndex]:
     """An index of each tenant's contracts."""
     tenants: dict[str, list[Contract]] = {}
     for contract in contracts:
         tenants.setdefault(contract.tenant, []).append(contract)
-    return {tenant: SelectorIndex(rows) for tenant, rows in tenants.items()}
+    return {tenant: SelectorIndex(rows, aliases) for tenant, rows in tenants.items()}

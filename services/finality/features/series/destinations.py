@@ -11,8 +11,9 @@ from typing import Literal, NamedTuple
 import msgspec
 
 from finality.core.errors import UsageError
-from finality.core.note_collections import Collection, Limit
+from finality.core.note_collections import Collection, Derived, Limit
 from finality.core.notes import Notes
+from finality.core.series_aliases import RENAMES, Aliases, aliases_of
 from finality.features.series.records import series_id
 from finality.options import MAIL_ADDRESS, SLACK_CHANNEL, ReceiverOptions
 
@@ -31,6 +32,11 @@ class Subject(NamedTuple):
     def ident(self) -> str:
         """The key under which its destinations are stored in the notes topic."""
         return series_id(self.tenant, f"{self.kind}/{self.name}")
+
+    def stored_as(self, aliases: Aliases) -> list[Subject]:
+        """Return the subject under each name that can have destinations. The first one gets new ones."""
+        names = aliases.keys(self.tenant, self.name) if self.kind == "series" else (self.name,)
+        return [self._replace(name=name) for name in names]
 
 
 class Choice(msgspec.Struct, frozen=True):
@@ -53,16 +59,22 @@ DESTINATIONS = Collection(
 )
 
 
+_ALIASES = Derived(aliases_of, RENAMES)
+
+
+def _choices(notes: Notes, subject: Subject, now_ns: int) -> list[Choice]:
+    subjects = subject.stored_as(_ALIASES.get(notes, now_ns))
+    return [choice for one in subjects if (choice := DESTINATIONS.get(notes, one.ident, now_ns))]
+
+
 def chosen(notes: Notes, subject: Subject, now_ns: int) -> tuple[str, ...]:
     """Return the destinations that are set directly on a series or a contract."""
-    found = DESTINATIONS.get(notes, subject.ident, now_ns)
-    return found.destinations if found else ()
+    return tuple(sorted({one for choice in _choices(notes, subject, now_ns) for one in choice.destinations}))
 
 
 def has_declined(notes: Notes, subject: Subject, now_ns: int) -> bool:
     """Whether a series was explicitly given no destination."""
-    found = DESTINATIONS.get(notes, subject.ident, now_ns)
-    return found is not None and not found.destinations
+    return bool(_choices(notes, subject, now_ns)) and not chosen(notes, subject, now_ns)
 
 
 def is_destination(name: str) -> bool:

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Mapping, Sequence
 from collections.abc import Collection as Items
-from collections.abc import Mapping, Sequence
 from secrets import token_hex
 from typing import Any, Literal, TypeVar
 
@@ -27,7 +27,6 @@ from finality.features.series.destinations import (
     require_room,
 )
 from finality.features.series.documents import break_document
-from finality.features.series.merged_breaks import merged_breaks
 from finality.features.series.profile import SEVERITIES, check_labels
 from finality.features.series.records import (
     BREAKS,
@@ -35,6 +34,7 @@ from finality.features.series.records import (
     SETTINGS,
     SHARES,
     Break,
+    Breaks,
     Excuse,
     Settings,
     Share,
@@ -63,7 +63,10 @@ _PAUSE_NS = range(60 * 10**9, 366 * 86_400 * 10**9 + 1)
 
 
 class Editor:
-    """Changes series on behalf of the current actor, with one audit reason. Invalid input raises `UsageError`."""
+    """Changes series on behalf of the current actor, with one audit reason. Invalid input raises `UsageError`.
+
+    A new value is stored under the first name of a series. The value that it replaces is removed under every name.
+    """
 
     def __init__(self, registry: Registry, jobs: IndexReader, reason: str, via: Write | None = None) -> None:
         _check_text("reason", reason, _MAX_REASON)
@@ -88,7 +91,13 @@ class Editor:
         new = self.described(tenant, name, fields, labels)
         if new != old:
             shown = [one.fields | {f"labels.{key}": value for key, value in one.labels.items()} for one in (old, new)]
-            self._store_series(SETTINGS, tenant, name, new if shown[1] else None, *shown)
+            records: dict[str, Settings | None] = {}
+            for at, key in enumerate(self._registry.aliases.keys(tenant, name)):
+                own = self._stored(SETTINGS, tenant, key) or Settings(tenant, key)
+                given = [dict.fromkeys(one, "") if at else one for one in (fields, labels)]
+                own = Settings(tenant, key, _merged(own.fields, given[0]), _merged(own.labels, given[1]))
+                records[key] = own if own.fields or own.labels else None
+            self._store_series(SETTINGS, tenant, name, records, *shown)
 
     def notify(self, subject: Subject, texts: Sequence[str], receivers: Mapping[str, ReceiverOptions]) -> None:
         """Replace a series' or contract's alert destinations.
@@ -115,7 +124,8 @@ class Editor:
         new = choice.destinations if choice else ()
         shown = [{subject.kind: subject.name, "notify": ", ".join(found)} for found in (old, new)]
         change = self._change("destinations", subject.tenant, subject.name, *shown)
-        self._store(DESTINATIONS, subject.ident, choice, change)
+        first, *others = subject.stored_as(self._registry.aliases)
+        self._store(DESTINATIONS, {first.ident: choice} | {one.ident: None for one in others}, change)
 
     def pause(self, tenant: str, name: str, duration: str, every: str = "", zone: str = "") -> None:
         """Pause a series for `duration`, so that no runs are expected. This replaces a current pause or retirement.
@@ -139,13 +149,16 @@ class Editor:
 
     def set_repeating_pause(self, tenant: str, name: str, new: Break | None) -> None:
         """End a series' repeating pause, if it has one, and start `new` now."""
-        breaks = self._registry.all_breaks(tenant, name)
         old = self._registry.repeating_pause(tenant, name)
-        if old or new:
+
+        def change(breaks: Breaks, is_first: bool) -> Breaks:
             pauses = [replace(one, until=one.until or self._now_ms) for one in breaks.repeating]
-            pauses += [replace(new, since=self._now_ms)] if new else []
+            pauses += [replace(new, since=self._now_ms)] if new and is_first else []
+            return replace(breaks, repeating=tuple(pauses[-_MAX_BREAKS:]))
+
+        if old or new:
             shown = [{"repeating_pause": _repetition(one)} if one else {} for one in (old, new)]
-            self._store_series(BREAKS, tenant, name, replace(breaks, repeating=tuple(pauses[-_MAX_BREAKS:])), *shown)
+            self._change_breaks(tenant, name, change, *shown)
 
     def retire(self, tenant: str, name: str) -> None:
         """Retire a series, so that no runs are expected until it runs again."""
@@ -164,34 +177,52 @@ class Editor:
         new = self._break("retired", labels=dict(labels))
         known = [dict(one.row.run.member.labels) for one in self._jobs.members(tenant, name, 2 * MAX_MEMBERS)]
         _check_member(new, [own for own in known if own and not any(one.applies_to(own) for one in retired)])
-        kept = sorted(breaks.members, key=lambda one: (not one.until, one.since))[1 - _MAX_RETIRED_MEMBERS :]
-        shown = [{f"member.{new.member}": state} for state in ("active", "retired")]
-        self._store_series(BREAKS, tenant, name, replace(breaks, members=(*kept, new)), *shown)
+
+        def change(own: Breaks, is_first: bool) -> Breaks:
+            kept = sorted(own.members, key=lambda one: (not one.until, one.since))[1 - _MAX_RETIRED_MEMBERS :]
+            return replace(own, members=(*kept, new)) if is_first else own
+
+        self._change_breaks(tenant, name, change, *[{f"member.{new.member}": state} for state in ("active", "retired")])
 
     def restore_members(self, tenant: str, name: str) -> None:
         """Record the end of the retirement of each member that has run again."""
         for period, returned in self._registry.retired_members(tenant, name, self._jobs):
             if returned:
-                breaks = self._registry.all_breaks(tenant, name)
-                ended = replace(period, until=min(returned, self._now_ms))
-                members = tuple(ended if one == period else one for one in breaks.members)
-                shown = [{f"member.{period.member}": state} for state in ("retired", "active")]
-                self._store_series(BREAKS, tenant, name, replace(breaks, members=members), *shown)
+                self._restore_member(tenant, name, period, min(returned, self._now_ms))
+
+    def _restore_member(self, tenant: str, name: str, period: Break, until_ms: int) -> None:
+        def change(breaks: Breaks, is_first: bool) -> Breaks:
+            members = [replace(one, until=until_ms) if one == period else one for one in breaks.members]
+            return replace(breaks, members=tuple(members))
+
+        shown = [{f"member.{period.member}": state} for state in ("retired", "active")]
+        self._change_breaks(tenant, name, change, *shown)
 
     def store_rename(self, tenant: str, name: str, new: Rename | None) -> None:
         """Make a name an alias of another, or free it again."""
-        old = RENAMES.get(self._registry.notes, series_id(tenant, name), self._registry.now_ns())
+        old = self._stored(RENAMES, tenant, name)
+        if old is not None and old.is_copied and new is None:
+            self._correct_outdated_records(tenant, name)
         if new != old:
             shown = [{"state": f"renamed to {one.new_name}" if one else "active"} for one in (old, new)]
-            self._store_series(RENAMES, tenant, name, new, *shown)
+            self._store_series(RENAMES, tenant, name, {name: new}, *shown)
 
-    def copy_breaks(self, tenant: str, name: str, new_name: str, *, keeps_own: bool) -> None:
-        """Give a name the pauses and retirements of another. A retirement of the whole series ends."""
-        own = self._registry.all_breaks(tenant, new_name)
-        merged = merged_breaks(self._registry.all_breaks(tenant, name), own, self._now_ms, keeps_own)
-        merged = replace(merged, periods=merged.periods[-_MAX_BREAKS:], repeating=merged.repeating[-_MAX_BREAKS:])
-        if merged != own:
-            self._store_series(BREAKS, tenant, new_name, merged, {}, {"pauses": f"those of {name}"})
+    def _correct_outdated_records(self, tenant: str, name: str) -> None:
+        """Give a former name the present settings of its series, because an earlier release has left old ones there.
+
+        A share that has ended since would otherwise return with the name.
+        """
+        now_ns = self._registry.now_ns()
+        settings = self._registry.settings(tenant, name)
+        shared = self._stored(SHARES, tenant, name)
+        tenants = tuple(one for one in self._registry.shared_with(tenant, name) if shared and one in shared.tenants)
+        subject = Subject(tenant, "series", name)
+        destinations = chosen(self._registry.notes, subject, now_ns)
+        ident = series_id(tenant, name)
+        self._write(SETTINGS, {ident: settings if settings.fields or settings.labels else None})
+        self._write(SHARES, {ident: Share(tenant, name, tenants) if tenants else None})
+        self._write(DESTINATIONS, {subject.ident: Choice(tenant, destinations) if destinations else None})
+        self._write(BREAKS, {ident: None})
 
     def mark_deleted(self, tenant: str, name: str) -> None:
         """Retire a series, and hide it until it runs again."""
@@ -214,15 +245,14 @@ class Editor:
             raise UsageError(
                 f"the series is not shared with {unknown[0][:40]!r}; 'finality series show' lists its tenants"
             )
-        self.store_shares(tenant, name, new)
-
-    def store_shares(self, tenant: str, name: str, tenants: Items[str]) -> None:
-        """Replace the tenants with which exactly this name is shared, without a check."""
-        share = SHARES.get(self._registry.notes, series_id(tenant, name), self._registry.now_ns())
-        old = share.tenants if share else ()
-        if (new := tuple(sorted(tenants))) != old:
+        records: dict[str, Share | None] = {}
+        for at, key in enumerate(self._registry.aliases.keys(tenant, name)):
+            own = self._stored(SHARES, tenant, key)
+            tenants = {*(own.tenants if own else ()), *(() if at else added)}.difference(removed)
+            records[key] = Share(tenant, key, tuple(sorted(tenants))) if tenants else None
+        if new != old:
             shown = [{f"shared_with.{other}": True for other in one} for one in (old, new)]
-            self._store_series(SHARES, tenant, name, Share(tenant, name, new) if new else None, *shown)
+            self._store_series(SHARES, tenant, name, records, *shown)
 
     def excuse(self, run: StoredRun) -> Excuse:
         """Excuse a run that has missed its contract, or that has failed and waits for an action."""
@@ -262,43 +292,67 @@ class Editor:
         return Break(kind, self._now_ms, 0, actor(), self._reason, **fields)
 
     def _set_break(self, tenant: str, name: str, new: Break | None) -> None:
-        breaks = self._registry.all_breaks(tenant, name)
-        periods = list(breaks.periods)
-        old = periods.pop() if periods and periods[-1].outlasts(self._now_ms) else None
-        if old is not None:
-            returned = {} if old.until else self._jobs.ask(first_runs_after, [(tenant, name, old.since)])
-            periods.append(replace(old, until=min([self._now_ms, *returned.values()])))
+        old = next((one for one in self._registry.breaks(tenant, name)[-1:] if one.outlasts(self._now_ms)), None)
+
+        def change(breaks: Breaks, is_first: bool) -> Breaks:
+            periods = list(breaks.periods)
+            if periods and (last := periods[-1]).outlasts(self._now_ms):
+                returned = {} if last.until else self._jobs.ask(first_runs_after, [(tenant, name, last.since)])
+                periods[-1] = replace(last, until=min([self._now_ms, *returned.values()]))
+            return replace(breaks, periods=tuple([*periods, new] if new and is_first else periods)[-_MAX_BREAKS:])
+
         if old or new:
-            breaks = replace(breaks, periods=tuple([*periods, new] if new else periods)[-_MAX_BREAKS:])
-            self._store_series(BREAKS, tenant, name, breaks, _state(old), _state(new))
+            self._change_breaks(tenant, name, change, _state(old), _state(new))
+
+    def _change_breaks(
+        self, tenant: str, name: str, change: Callable[[Breaks, bool], Breaks], *shown: Mapping[str, Any]
+    ) -> None:
+        """Call `change` with the record of each name of a series, and with whether that name is the first."""
+        records: dict[str, Breaks | None] = {}
+        for at, key in enumerate(self._registry.aliases.keys(tenant, name)):
+            old = self._stored(BREAKS, tenant, key) or Breaks(tenant, key, ())
+            if (new := change(old, not at)) != old:
+                records[key] = new
+        self._store_series(BREAKS, tenant, name, records, *shown)
 
     def _store_excuse(self, job: str, new: Excuse | None) -> None:
         old = EXCUSES.get(self._registry.notes, job, self._now_ms * 10**6)
         shown = [one and {"reason": one.reason} for one in (old, new)]
-        self._store(EXCUSES, job, new, self._change("excuse", parse_job_key(job).tenant, job.partition("/")[2], *shown))
+        self._store(
+            EXCUSES, {job: new}, self._change("excuse", parse_job_key(job).tenant, job.partition("/")[2], *shown)
+        )
+
+    def _stored(self, kind: Collection[_T], tenant: str, key: str) -> _T | None:
+        return kind.get(self._registry.notes, series_id(tenant, key), self._registry.now_ns())
 
     def _store_series(
-        self, kind: Collection[_T], tenant: str, name: str, new: _T | None, *shown: Mapping[str, Any]
+        self, kind: Collection[_T], tenant: str, name: str, records: Mapping[str, _T | None], *shown: Mapping[str, Any]
     ) -> None:
         change = self._change("series", tenant, name, *[{"name": name, **fields} for fields in shown])
-        self._store(kind, series_id(tenant, name), new, change)
+        self._store(kind, {series_id(tenant, key): record for key, record in records.items()}, change)
 
     def _change(self, kind: str, tenant: str, name: str, *shown: Any) -> Change:
         subject = {"kind": kind, "tenant": tenant, "name": name}
         return change_of(*shown, id=token_hex(8), at=self._now_ms, by=actor(), comment=self._reason, **subject)
 
-    def _store(self, kind: Collection[_T], ident: str, new: _T | None, change: Change) -> None:
+    def _store(self, kind: Collection[_T], records: Mapping[str, _T | None], change: Change) -> None:
         notes = self._registry.notes
         now_ns = self._registry.now_ns()
         try:
-            if new is None:
-                kind.delete(notes, ident, now_ns, via=self._via)
-            else:
-                kind.put(notes, ident, new, now_ns, via=self._via)
+            self._write(kind, records)
         except DependencyError:  # The write stays queued, so its audit entry must be queued too.
             AUDIT.put(notes, change.id, change, now_ns, via=self._via)
             raise
         AUDIT.put(notes, change.id, change, now_ns, via=self._via)
+
+    def _write(self, kind: Collection[_T], records: Mapping[str, _T | None]) -> None:
+        notes = self._registry.notes
+        now_ns = self._registry.now_ns()
+        for ident, new in records.items():
+            if new is not None:
+                kind.put(notes, ident, new, now_ns, via=self._via)
+            elif len(records) == 1 or kind.get(notes, ident, now_ns) is not None:
+                kind.delete(notes, ident, now_ns, via=self._via)
 
 
 def _state(period: Break | None) -> dict[str, str]:

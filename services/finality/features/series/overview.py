@@ -243,19 +243,16 @@ class Overview:
         The status ignores excuses, because an excused run's result is still missing for those who depend on it.
         """
         found = []
-        for _, share in sorted(SHARES.all(self.registry.notes, self.registry.now_ns()).items()):
-            is_current = (share.tenant, share.name) not in self.registry.aliases.former
-            if is_current and (tenants is None or tenants.intersection(share.tenants)):
-                heads = self.jobs.ask(series_heads, SeriesQuery(None, share.tenant, share.name))
-                contract = self.contract_of(share.tenant, share.name, heads[0].contract if heads else "")
-                period = self.current_break(share.tenant, share.name, contract)
-                found.append(
-                    SharedSeries(
-                        tenant=share.tenant,
-                        name=share.name,
-                        status=period[0] if period else STATUS_OF[heads[0].state] if heads else "",
-                    )
-                )
+        shares = SHARES.all(self.registry.notes, self.registry.now_ns()).values()
+        for tenant, name in sorted(
+            {(one.tenant, self.registry.aliases.current(one.tenant, one.name)) for one in shares}
+        ):
+            if any(tenants is None or other in tenants for other in self.registry.shared_with(tenant, name)):
+                heads = self.jobs.ask(series_heads, SeriesQuery(None, tenant, name))
+                contract = self.contract_of(tenant, name, heads[0].contract if heads else "")
+                period = self.current_break(tenant, name, contract)
+                status = period[0] if period else STATUS_OF[heads[0].state] if heads else ""
+                found.append(SharedSeries(tenant=tenant, name=name, status=status))
         return found
 
     @cached_property
@@ -293,7 +290,7 @@ class Overview:
         now_ns = self.registry.now_ns()
         current = self.registry.aliases.current
         excused = {(one.tenant, current(one.tenant, one.series)) for one in EXCUSES.all(notes, now_ns).values()}
-        return excused | {(one.tenant, one.name) for one in BREAKS.all(notes, now_ns).values()}
+        return excused | {(one.tenant, current(one.tenant, one.name)) for one in BREAKS.all(notes, now_ns).values()}
 
     @cached_property
     def _with_successes(self) -> set[tuple[str, str]]:

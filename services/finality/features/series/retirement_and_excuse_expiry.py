@@ -12,7 +12,7 @@ from finality.features.series.editor import Editor
 from finality.features.series.records import BREAKS, EXCUSES
 from finality.features.series.settings_lookup import Registry
 from finality.index.read_index import IndexReader
-from finality.index.series_queries import first_runs_after, latest_real_runs
+from finality.index.series_queries import first_runs_after
 from finality.site.audit.actor import acting_as
 from finality.site.contract_changes import ContractHistory
 
@@ -32,8 +32,8 @@ def end_retirements(jobs: IndexReader, registry: Registry, contracts: ContractHi
         if not jobs.catching_up:
             _adopt_renames(jobs, registry)
         for breaks in BREAKS.all(registry.notes, registry.now_ns()).values():
-            if breaks.members and (breaks.tenant, breaks.name) not in registry.aliases.former:
-                editor.restore_members(breaks.tenant, breaks.name)
+            if breaks.members:
+                editor.restore_members(breaks.tenant, registry.aliases.current(breaks.tenant, breaks.name))
         for tenant, name in _monitored_again(registry, contracts) if contracts else ():
             Editor(registry, jobs, "a new contract selects it").resume(tenant, name)
 
@@ -43,9 +43,8 @@ def _adopt_renames(jobs: IndexReader, registry: Registry) -> None:
     editor = Editor(registry, jobs, "an earlier release has renamed it")
     for (tenant, name), period in registry.open_retirements.items():
         if period.renamed_to and registry.aliases.current(tenant, period.renamed_to) != name:
-            had_runs = bool(jobs.ask(latest_real_runs, tenant, period.renamed_to, period.since * 10**6, {}, 1))
             with suppress(CollectionFull):
-                editor.store_rename(tenant, name, Rename(tenant, name, period.renamed_to, period.since, had_runs))
+                editor.store_rename(tenant, name, Rename(tenant, name, period.renamed_to, period.since))
 
 
 def _monitored_again(registry: Registry, contracts: ContractHistory) -> set[tuple[str, str]]:

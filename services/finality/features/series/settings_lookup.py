@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
+from typing import TypeVar
 
 from finality.core.contracts.contract import Contract
 from finality.core.job_key import parse_job_key
-from finality.core.note_collections import Derived
+from finality.core.note_collections import Collection, Derived
 from finality.core.notes import Notes
 from finality.core.series_aliases import RENAMES, Aliases, aliases_of
 from finality.features.series.profile import NO_PROFILE, Profile, tags_of
@@ -30,6 +31,7 @@ from finality.index.series_queries import first_runs_after
 from finality.index.tables import changed_ms
 from finality.index.timeline.records import MissFacts
 
+_T = TypeVar("_T")
 _SKEW_MS = 3_600_000  # The clock of a job may be this far ahead. A key is remembered for much longer.
 
 
@@ -48,7 +50,7 @@ class Registry:
 
     @property
     def aliases(self) -> Aliases:
-        """The former names of series. Settings and pauses are stored under the current names."""
+        """The former names of series. A series has the settings, pauses and shares of all its names."""
         return self._aliases.get(self.notes, self.now_ns())
 
     @property
@@ -58,7 +60,15 @@ class Registry:
 
     def settings(self, tenant: str, name: str) -> Settings:
         """Return the settings that `series set` has stored."""
-        return SETTINGS.get(self.notes, series_id(tenant, name), self.now_ns()) or Settings(tenant, name)
+        found = Settings(tenant, name)
+        for one in self.stored(SETTINGS, tenant, name):
+            found = Settings(tenant, name, found.fields | one.fields, found.labels | one.labels)
+        return found
+
+    def stored(self, kind: Collection[_T], tenant: str, name: str) -> list[_T]:
+        """Return the records of one kind under all names of a series. That of the current name comes last."""
+        found = (kind.get(self.notes, series_id(tenant, key), self.now_ns()) for key in self.aliases.keys(tenant, name))
+        return [one for one in found if one is not None]
 
     def describe(
         self, tenant: str, name: str, contract: Contract | None, labels: Mapping[str, str]
@@ -72,7 +82,8 @@ class Registry:
 
     def all_breaks(self, tenant: str, name: str) -> Breaks:
         """Return a series' pauses and retirements, including repeating pauses and the retirements of members."""
-        return BREAKS.get(self.notes, series_id(tenant, name), self.now_ns()) or Breaks(tenant, name, ())
+        found = self.stored(BREAKS, tenant, name) or [Breaks(tenant, name, ())]
+        return found[0] if len(found) == 1 else _joined(found, self.now_ns() // 10**6)
 
     def breaks_between(self, tenant: str, name: str, since: int, until: int) -> Iterator[Break]:
         """Yield the pauses, retirements and past windows of repeating pauses that overlap a period."""
@@ -131,8 +142,7 @@ class Registry:
 
     def shared_with(self, tenant: str, name: str) -> tuple[str, ...]:
         """The other tenants that may see the status of a series."""
-        found = SHARES.get(self.notes, series_id(tenant, self.aliases.current(tenant, name)), self.now_ns())
-        return found.tenants if found else ()
+        return tuple(sorted({other for share in self.stored(SHARES, tenant, name) for other in share.tenants}))
 
     def excuse(self, job: str, attempts: int | None, began: int = 0) -> Excuse | None:
         """Return a job's excuse. It covers neither a further attempt nor a run that `began` after it was given."""
@@ -224,10 +234,23 @@ def had_begun(run: StoredRun, excused_ms: int) -> bool:
     return _began_ms(run) <= excused_ms + _SKEW_MS
 
 
+def _joined(records: list[Breaks], now_ms: int) -> Breaks:
+    """Combine the records of a series' names, so that a pause or a retirement that is in effect comes last."""
+    periods = [one for record in records for one in record.periods]
+    return Breaks(
+        records[-1].tenant,
+        records[-1].name,
+        tuple(sorted(periods, key=lambda one: (one.outlasts(now_ms), one.since))),
+        tuple(one for record in records for one in record.repeating),
+        tuple(one for record in records for one in record.members),
+    )
+
+
 def _open_retirements(notes: Notes, now_ns: int) -> dict[tuple[str, str], Break]:
-    former = aliases_of(notes, now_ns).former
-    rows = [row for row in BREAKS.all(notes, now_ns).values() if (row.tenant, row.name) not in former]
-    return {(row.tenant, row.name): last for row in rows for last in row.periods[-1:] if not last.until}
+    aliases = aliases_of(notes, now_ns)
+    rows = [row for row in BREAKS.all(notes, now_ns).values() if row.name in aliases.keys(row.tenant, row.name)]
+    found = [(row.tenant, row.name, last) for row in rows for last in row.periods[-1:] if not last.until]
+    return {(tenant, aliases.current(tenant, name)): last for tenant, name, last in found}
 
 
 def _excuses_by_series(notes: Notes, now_ns: int) -> dict[tuple[str, str], dict[str, Excuse]]:

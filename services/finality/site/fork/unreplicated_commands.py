@@ -23,6 +23,7 @@ _VERBS = {
     "fold": "switch to fold version",
     "namespace": "set the namespace",
     "limit": "set the job limit of",
+    "rename": "rename the series",
     "gap": "accept the gap in",
 }
 
@@ -36,6 +37,8 @@ def describe_command(value: bytes) -> str:
         subject = "/".join(contract_named(command) or ())
     elif command.op in ("contract-delete", "rollout-end"):
         subject = f"{command.tenant}/{command.name}"
+    elif command.op == "rename":
+        subject = f"{command.tenant}/{command.name}" + (f" to {command.job}" if command.job else " with --undo")
     else:
         subject = command.job.replace("\n", ", ") or command.tenant or command.topic or command.namespace
     return f"{_VERBS.get(command.op, command.op)} {subject or command.fold or ''}".rstrip()

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from finality.core.errors import IntegrityFault
 from finality.core.hashing import encode, stream_id
+from finality.core.jobs.serialize_state_items import renamed_in
 from finality.core.log.commands import CommandRecord, decode_command
 from finality.core.log.genesis import Voters
 from finality.core.log.reissued_commands import LASTING, is_superseded, matter_of, to_give_again
@@ -147,10 +148,10 @@ def _commands(inputs: KafkaPartition, first: int, upto: int) -> dict[tuple[int, 
 
 
 def _saved(site: OpenSite) -> list[CommandRecord]:
-    """Return the contracts, rollouts, voters, limits and fold version of partition 0's saved state as commands."""
+    """Return the commands that recreate the configuration in partition 0's saved state."""
     contents = Contents()
     for record in read_to_end(site.kafka, site.names.topic("state"), 0, isolation="read_committed"):
-        if record.key is not None and record.key[:2] in (b"c/", b"l/", b"o/", b"ma"):
+        if record.key is not None and record.key[:2] in (b"c/", b"l/", b"n/", b"o/", b"ma"):
             contents.read(record.key, record.value)
     marker = decode_commit(contents.marker or b"")
     if marker is None:
@@ -164,6 +165,9 @@ def _saved(site: OpenSite) -> list[CommandRecord]:
     for key, row in sorted(rows.items()):
         if key.startswith(b"l/"):
             found.append(CommandRecord(0, 0, "limit", tenant=key[2:].decode(), upto=row[0]))
+        elif key.startswith(b"n/"):
+            tenant, name = renamed_in(key.decode())
+            found.append(CommandRecord(0, 0, "rename", tenant=tenant, name=name, job=row[0]))
         elif key.startswith(b"o/"):
             document = msgspec.Raw(rows[b"c/%b/%b" % (key[2:], row[0].encode())][1].encode())
             found.append(CommandRecord(0, 0, "rollout", document=document, upto=row[1], job=row[2]))

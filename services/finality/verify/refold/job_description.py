@@ -137,8 +137,9 @@ def fitted(entry: dict[str, Any]) -> bytes:
     if len(whole := canonical(entry)) <= LARGEST_ENTRY:
         return whole
     rest = dict(entry)
+    rest.pop("reported_as", None)
+    rest.pop("reruns", None)
     for field in (
-        "reruns",
         *_EXPENDABLE,
         *(("start", "created", "attempts") if entry["kind"] == "delta" else ()),
         "attempt_history",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Iterator
 from typing import Any
+from urllib.parse import unquote
 
 from finality.verify.refold.finished_jobs import IN_MEMORY, JobRow, Space
 from finality.verify.refold.job_state import Job
@@ -83,6 +84,9 @@ def _load_item(fold: Folding, key: str, row: list[Any]) -> None:
         fold.control.rollouts[tenant, name] = row
     elif kind == "l":
         fold.control.limits[rest] = row[0]
+    elif kind == "n":
+        tenant, name = rest.split("/")
+        fold.control.names[tenant].change(unquote(name), row[0])
     else:
         raise ValueError(f"the state item {key[:40]!r} has an unknown kind")
 

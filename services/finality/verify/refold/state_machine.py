@@ -129,7 +129,8 @@ class Folding:
     def contracts_of(self, tenant: str) -> Catalog:
         """Newest versions of all contracts of a tenant."""
         if tenant not in self._catalogs:
-            self._catalogs[tenant] = Catalog(one for (owner, _), one in self.control.newest.items() if owner == tenant)
+            own = (one for (owner, _), one in self.control.newest.items() if owner == tenant)
+            self._catalogs[tenant] = Catalog(own, self.control.names.get(tenant))
         return self._catalogs[tenant]
 
     def rollout_of(self, contract: Contract) -> tuple[Contract, int] | None:
@@ -416,6 +417,9 @@ class Folding:
                 self._pack()
                 digest, count = self.digest(evicts=True)
                 entry = {**entry, "digest": digest, "items": count}
+            if self.control.names and KINDS[rank] in ("delta", "outcome", "amendment"):
+                names = self.control.names.get(entry["job"].partition("/")[0])
+                entry = names.in_entry(entry) if names else entry
             made.append(fitted(entry) if job is not None and self.fold_version >= 3 else canonical(entry))
         self._pack()
         self.index += len(made)

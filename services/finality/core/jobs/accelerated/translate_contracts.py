@@ -62,7 +62,10 @@ class Shapes:
         """
         contracts = self._state.latest.get(tenant, {}).values()
         labels = {name for one in contracts for name, _ in one.labels}
-        return any(one.names for one in contracts), any(one.series for one in contracts), sorted(labels)
+        uses_name = any(one.names for one in contracts)
+        uses_series = any(one.series for one in contracts)
+        may_match_other_names = uses_name and bool(self._state.renames)  # The series decides which those are.
+        return uses_name, uses_series or may_match_other_names, sorted(labels)
 
     def chosen(self, value: bytes) -> Shape | None:
         """Return the accelerator's form of the contract for the new job in the encoded event `value`, or None if Python

@@ -11,6 +11,7 @@ from finality.core.jobs.entries import DeltaEntry, OutcomeEntry
 from finality.core.jobs.job import NO_TIME, Job
 from finality.core.jobs.latest_metric_values import judged_labels
 from finality.core.jobs.serialize_job import text
+from finality.core.series_aliases import Aliases, under_name
 
 MAX_ENTRY = 65_536  # bytes
 NAMING = ("name", "series", "message", "url")  # the fields that commands show first
@@ -107,12 +108,21 @@ def describe_delta(entry: DeltaEntry, job: Job, previous: str) -> None:
         add_description(entry, job)
 
 
+def use_current_name(entry: DeltaEntry | OutcomeEntry, aliases: Aliases) -> None:
+    """Give an entry the current name of its series, and keep the one that its job has reported."""
+    reported = entry.series or entry.name
+    if current := aliases.former.get((entry.job.partition("/")[0], reported)):
+        entry.name, entry.series = under_name(entry.name, entry.series, current)
+        entry.reported_as = reported
+
+
 def fitted(entry: DeltaEntry | OutcomeEntry) -> bytes:
     """The entry's bytes. If they exceed the limit, fields that only describe the job are removed until they do not."""
     encoded = encode(entry)
     if len(encoded) <= MAX_ENTRY:
         return encoded
     entry.reruns = ()
+    entry.reported_as = ""
     encoded = encode(entry)
     for field in (*_EXPENDABLE, *(("start", "created", "attempts") if type(entry) is DeltaEntry else ())):
         if len(encoded) <= MAX_ENTRY:

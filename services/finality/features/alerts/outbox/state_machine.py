@@ -561,13 +561,9 @@ class Outbox:
         return self.notices.merge(ident, self.backlogs[ident], now_ms)
 
     def _silence_of(self, miss: Miss, now_ms: int, alert_ids: tuple[str, ...] = ()) -> str:
-        """Return the ID of a silence on a miss, or "". A rename or its undoing moves the silences first."""
-        names = (self.aliases.current(miss.tenant, miss.series), *self.applied_aliases.names(miss.tenant, miss.series))
-        found = (
-            silence_over(self._silences, miss.tenant, miss.contract, now_ms, name, alert_ids, miss.profile)
-            for name in dict.fromkeys(names)
-        )
-        return next(filter(None, found), "")
+        """Return the ID of a silence on a miss, or "". After an undone rename, the miss gets its name back later."""
+        names = [name for one in (self.aliases, self.applied_aliases) for name in one.names(miss.tenant, miss.series)]
+        return silence_over(self._silences, miss.tenant, miss.contract, now_ms, names, alert_ids, miss.profile)
 
     def _audience_of_misses(self, tenant: str, misses: list[Miss]) -> list[tuple[Receiver, list[Miss]]]:
         """Return each receiver with the misses that may concern it. A destination has only a few of a large alert."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
+from finality.core.series_aliases import NO_ALIASES, Aliases
 from finality.features.alerts.alert_state import StoredAlert
 from finality.features.alerts.outbox.miss_records import Miss
 from finality.features.alerts.outbox.receipts import Receiver
@@ -18,6 +19,7 @@ class TeamChoices(NamedTuple):
     """
 
     choices: Mapping[str, Choice]
+    aliases: Aliases = NO_ALIASES
 
     def of_miss(self, miss: Miss) -> set[str]:
         """Return the destinations of a miss.
@@ -37,7 +39,9 @@ class TeamChoices(NamedTuple):
 
     def _has_declined(self, miss: Miss) -> bool:
         """This is asked only about a miss without destinations, so any choice of its series is an empty one."""
-        return Subject(miss.tenant, "series", miss.series).ident in self.choices
+        return any(
+            one.ident in self.choices for one in Subject(miss.tenant, "series", miss.series).stored_as(self.aliases)
+        )
 
     def of_condition(self, alert: StoredAlert) -> set[str]:
         """Return the destinations of an alert that has no records of misses, such as DRIFT."""
@@ -59,7 +63,9 @@ class TeamChoices(NamedTuple):
         if not self.choices:
             return set()
         subjects = [Subject(tenant, "contract", contract), *(Subject(tenant, "series", name) for name in series)]
-        found = filter(None, (self.choices.get(subject.ident) for subject in subjects))
+        found = filter(
+            None, (self.choices.get(one.ident) for subject in subjects for one in subject.stored_as(self.aliases))
+        )
         return {destination for choice in found for destination in choice.destinations}
 
 

@@ -62,7 +62,8 @@ class ManagedMisses:
 
     def _reassign(self, outbox: Outbox) -> None:
         for miss in outbox.misses.failing():
-            had_settings = SETTINGS.was_written(self._registry.notes, series_id(miss.tenant, miss.series))
+            keys = self._registry.aliases.keys(miss.tenant, miss.series)
+            had_settings = any(SETTINGS.was_written(self._registry.notes, series_id(miss.tenant, key)) for key in keys)
             if had_settings and (row := self._jobs.job(miss.run.job)):
                 with self._failed.guard(miss.run.job):
                     problem = self._alerting.routed(self._problem(miss.cause, row))

@@ -57,7 +57,8 @@ class LateFailures:
     def _is_monitored(self, run: StoredRun) -> bool:
         """Whether a contract names the run's series. It does not select a run that reports only a name."""
         selected = (one.series for one in self._applied() if one.tenant == run.tenant)
-        return any(series is not None and series.exact and series.matches(run.group) for series in selected)
+        names = self._jobs.aliases().names(run.tenant, run.group)
+        return any(series is not None and series.exact and series.pattern in names for series in selected)
 
 
 def _is_known(run: StoredRun, earlier: list[StoredRun]) -> bool:

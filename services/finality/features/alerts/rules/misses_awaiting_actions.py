@@ -9,7 +9,6 @@ from msgspec.structs import replace
 from finality.core.contracts.contract import Contract
 from finality.core.event import ENDED
 from finality.core.job_key import parse_job_key
-from finality.core.series_aliases import REPORTED_AS
 from finality.features.actions.known_actions import KnownAction, KnownActions
 from finality.features.actions.same_work import is_same_work
 from finality.index.attempt_timers import waiting_runs
@@ -52,5 +51,5 @@ def certain_misses(
 def _may_rerun(action: KnownAction, run: StoredRun) -> bool:
     if action.work_names is None:
         return action.rerun
-    own = (run.name, run.series, run.labels.get(REPORTED_AS, ""))
+    own = (run.name, run.series, run.reported_series)
     return is_same_work(action.work_names, parse_job_key(run.job).kind, own)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from msgspec.structs import replace
 
 from finality.core.series_aliases import RENAMES, Aliases
@@ -11,7 +13,8 @@ from finality.features.alerts.outbox.state_machine import Outbox
 from finality.features.alerts.problem import ENDINGS
 from finality.features.alerts.rules.reconcile import Reconciler
 from finality.features.alerts.service import Alerting
-from finality.index.read_index import IndexReader
+from finality.features.series.records import BREAKS
+from finality.index.read_index import IndexReader, Row
 from finality.index.recoveries import standing_of_job
 from finality.index.runs import StoredRun
 from finality.index.stored_aliases import settled_aliases
@@ -20,7 +23,10 @@ from finality.index.stored_aliases import settled_aliases
 class RenamedMisses:
     """Renames the misses of open alerts. An alert keeps its own `series`, by which Alertmanager identifies it."""
 
-    def __init__(self, jobs: IndexReader, alerting: Alerting, reconciler: Reconciler) -> None:
+    def __init__(
+        self, jobs: IndexReader, alerting: Alerting, reconciler: Reconciler, reopen: Callable[[Row], None]
+    ) -> None:
+        self._reopen = reopen
         self._jobs = jobs
         self._alerting = alerting
         self._reconciler = reconciler
@@ -39,8 +45,29 @@ class RenamedMisses:
                 self._rename(outbox, miss, aliases)
         self._applied = (outbox, aliases)
         outbox.applied_aliases = aliases
+        self._reopen_separated(outbox, aliases)
         self._reconciler.sweep_soon()
         return True
+
+    def _reopen_separated(self, outbox: Outbox, aliases: Aliases) -> None:
+        """Reopen the misses that a run, a pause or a retirement of what is now another series has ended."""
+        registry = self._alerting.registry
+        records = BREAKS.all(registry.notes, registry.now_ns()).values()
+        periods = [one for record in records for one in (*record.periods, *record.repeating, *record.members)]
+        reasons = {one.text for one in periods if not one.renamed_to}
+        for miss in list(outbox.misses.all.values()):
+            success = (
+                self._jobs.job(miss.recovered_by) if miss.end_reason == "recovered" and miss.recovered_by else None
+            )
+            was_dismissed = miss.end_reason == "closed" and miss.dismissal in reasons
+            if not (miss.series and (success or was_dismissed)) or miss.is_key_reused:
+                continue
+            found = self._jobs.ask(standing_of_job, miss.run.job)
+            if found is None or not found.stands or (success and success.run.group in ("", found.row.run.group)):
+                continue
+            if not registry.ending_of(found.row.run.group, miss.facts):
+                self._rename(outbox, miss, aliases)
+                self._reopen(found.row)
 
     def follow_first_slots(self, run: StoredRun) -> None:
         """Rename the missed slots that the index has moved to the series of this miss."""

@@ -80,7 +80,8 @@ def upstream_of(
         """
         last = latest(run, term.series)
         before = set(visited)
-        contract = (contract_of(last.run) if last else None) or _contract_naming(run.tenant, term.series, applied)
+        names = jobs.aliases().names(run.tenant, term.series)
+        contract = (contract_of(last.run) if last else None) or _contract_naming(run.tenant, names, applied)
         found = chain(run, contract)
         if found and found[0].row is None and term.within:
             visited.intersection_update(before)
@@ -115,9 +116,9 @@ def upstream_of(
     return chain(subject, own) if own is not None and own.terms is not None else []
 
 
-def _contract_naming(tenant: str, series: str, applied: Sequence[Contract]) -> Contract | None:
+def _contract_naming(tenant: str, names: Sequence[str], applied: Sequence[Contract]) -> Contract | None:
     dependent = (one for one in applied if one.terms is not None and one.tenant == tenant)
-    return next((one for one in dependent if named_series(one) == series), None)
+    return next((one for one in dependent if named_series(one) in names), None)
 
 
 def _is_to_blame(upstream: Row | None, finding: Finding) -> bool:

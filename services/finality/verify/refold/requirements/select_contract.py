@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 from urllib.parse import unquote
 
 from finality.verify.refold.job_description import LABELS
+from finality.verify.refold.series_names import SeriesNames, respelled
 
 if TYPE_CHECKING:
     from finality.verify.refold.job_state import Job
@@ -32,7 +33,8 @@ def most_specific(
 class Catalog:
     """The newest contracts of one tenant, arranged so that a job is not tried against all of them."""
 
-    def __init__(self, contracts: Iterable[Contract] = ()) -> None:
+    def __init__(self, contracts: Iterable[Contract] = (), names: SeriesNames | None = None) -> None:
+        self._names = names or SeriesNames()
         self._exact: dict[tuple[str, str], list[Contract]] = {}
         self._others: list[Contract] = []
         self._fields: set[str] = set()
@@ -47,6 +49,16 @@ class Catalog:
 
     def chosen(self, key: str, said: dict[str, Any]) -> Contract | None:
         """The contract of a job, or None. `said` has the job's name, series and labels."""
+        names = self._names.all_of(said["series"] or said["name"]) if self._names.following else []
+        if len(names) < 2:
+            return self._chosen_as_said(key, said)
+        found = [self._chosen_as_said(key, respelled(said, name)) for name in names]
+        selector = found[0].spec["selector"] if found[0] else {}
+        if any(_is_exact(selector.get(field, "*")) for field in ("job", "series")):
+            return found[0]
+        return max(filter(None, found), key=lambda one: one.rank, default=None)
+
+    def _chosen_as_said(self, key: str, said: dict[str, Any]) -> Contract | None:
         name = said["name"] if "job" in self._fields else ""
         series = said["series"] if "series" in self._fields else ""
         labels = tuple([pair for pair in said["labels"].items() if pair[0] in self._labels]) if self._labels else ()
