@@ -18,6 +18,7 @@ from finality.core.contracts.document import BUILT_IN
 from finality.core.log.accept_blocks import LogTip
 from finality.core.results.job_table import Checkpoint
 from finality.core.series_aliases import Aliases
+from finality.index.counting_rules import counts_as_release
 from finality.index.database import Database, sql_list
 from finality.index.job_query import RERUNS
 from finality.index.past_entries import complete_since
@@ -77,6 +78,11 @@ class PeriodJobs:
     def aliases(self) -> Aliases:
         """The former names of the series."""
         return aliases_in(self._base)
+
+    @cached_property
+    def has_earlier_rules(self) -> bool:
+        """Whether runs count as in an earlier release; see `counting_rules.py`."""
+        return bool(counts_as_release(self._base))
 
     def complete_since(self) -> int:
         """The time before which retention has removed runs, or 0."""

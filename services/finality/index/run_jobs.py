@@ -74,7 +74,8 @@ def _successors(base: Database, run: StoredRun, reach: int) -> RunJobs:
         return RunJobs([], True)
     first_job = run.succession.first_job
     near = linked_jobs(base, run, reach, partial(_find, base))
-    parts = {one.job: one.succession for one in near.runs if one.succession and one.succession.first_job == first_job}
+    own = (first_job, run.succession.first_ns)  # The key alone may have been used again.
+    parts = {one.job: part for one in near.runs if (part := one.succession) and (part.first_job, part.first_ns) == own}
     has_first = near.since_ns is None or first_job in parts
     has_last = near.until_ns is None or not all(part.has_successor for part in parts.values())
     return RunJobs(list(parts), has_first and has_last)

@@ -29,6 +29,7 @@ _FEDERATED_JOB = re.compile(r"([^/]+)/slurm/[^/]+/job/([0-9]{8,10})")
 _FIRST_FEDERATED_ID = 2**26  # The bits above a cluster's own job IDs name the cluster that took the submission.
 _SKEW_NS = 5 * 10**9
 _MAX_LINKS = 4
+_MIN_MEMORY_NS = 86_400 * 10**9  # A key is not used for a new run within this time.
 _DEFAULT_SETTLE_NS = 30 * 10**9
 _TIME_LIMITS = ("deadline", "finishBy", "latency", "runTime")
 
@@ -72,7 +73,7 @@ def successions_of(
     of these jobs takes what it knows about jobs before it. For `is_release_1_3`, see `counting_rules.py`.
     """
     runs = sorted(runs, key=order_of)
-    keys = {run.job for run in runs}
+    keys = {run.job: run for run in runs}
     copies = {later.job for earlier, later in pairwise(runs) if _is_copy(later, earlier)}
     if len(runs) < 2 or _are_namesakes([run for run in runs if run.job not in copies]):
         return {}
@@ -98,17 +99,22 @@ class _Run:
         self._last = first
         self._counted = first
         self._does_stand = False
+        self._named = set(links_of_run(first))
         self._parts = {first.job: replace(part, is_checkpoint=CONTINUES in first.labels)}
 
     def is_continued_by(self, run: StoredRun, keys: Collection[str]) -> bool:
         """Whether the next linked job is a successor, and not the first job of another run."""
         earlier = self._last
         part = self._parts[earlier.job]
+        if self._is_key_reused_by(run):
+            return False
         if earlier.phase == "CONTINUED":
             return True
         is_name_shared = _shares_name(earlier, run, keys)
         if _has_completed(earlier, is_name_shared):
             return False
+        if not is_name_shared and run.began < run.slot_ns:
+            return True  # A schedule has taken this retry for the early run of its next slot.
         if run.slot and part.slot:
             return run.slot == part.slot
         if run.labels.get(TRIGGER) == "scheduled" and run.slot_ns > (earlier.reported_end_ns or earlier.began):
@@ -120,6 +126,10 @@ class _Run:
         if run.appeared >= next_slot_begin(contract, int(part.slot or part.first_ns)):
             return False
         return not (0 < part.pause_ns <= 2 * _pause_ns(earlier, run) and _has_settled(earlier, run, contract))
+
+    def _is_key_reused_by(self, run: StoredRun) -> bool:
+        """Whether this run has named a job whose key a much later one now has."""
+        return run.job in self._named and run.appeared > self._parts[self._last.job].first_ns + _MIN_MEMORY_NS
 
     def next_run(self, first: StoredRun, keys: Collection[str]) -> _Run:
         """Start the run that follows this one."""
@@ -144,6 +154,7 @@ class _Run:
         if not is_too_late and _takes_over(run, counted, self._does_stand):
             self._counted = run
         self._last = run
+        self._named.update(links_of_run(run))
         self._parts[run.job] = replace(
             part,
             was_missed=before.was_missed or (self._does_stand and _has_failed(counted)),
@@ -153,7 +164,8 @@ class _Run:
 
     def add_copy(self, run: StoredRun) -> None:
         """Add a job that only repeats the result of the last one."""
-        self._parts[run.job] = Succession(first_job=self._parts[self._last.job].first_job)
+        part = self._parts[self._last.job]
+        self._parts[run.job] = Succession(first_job=part.first_job, first_ns=part.first_ns)
 
     def parts(self) -> dict[str, Succession]:
         """Return each job's part by key."""
@@ -224,15 +236,16 @@ def _pause_ns(earlier: StoredRun, run: StoredRun) -> int:
 
 
 def _resumed_part(
-    run: StoredRun, contract: Contract | None, known: Succession | None, keys: Collection[str]
+    run: StoredRun, contract: Contract | None, known: Succession | None, jobs: Mapping[str, StoredRun]
 ) -> Succession:
     """Return the part of the first of these jobs, with what it knew about the jobs that are not among them."""
     part = _first_part(run, contract)
     if known is None or not known.first_job:
         return part
-    if known.first_job not in keys:
+    first = jobs.get(known.first_job)
+    if first is None or (first is not run and first.appeared > known.first_ns + _MIN_MEMORY_NS):
         return replace(known, unmet=_unmet_limits(run, known, contract) if contract else {})
-    if known.first_job == run.job and known.previous_run not in keys:
+    if known.first_job == run.job and known.previous_run not in jobs:
         return replace(part, previous_run=known.previous_run, pause_ns=known.pause_ns)
     return part
 

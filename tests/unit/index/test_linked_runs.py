@@ -91,6 +91,7 @@ def test_a_schedule_separates_the_first_nights_under_one_name(tmp_path, schedule
         ({"slot": str(T0)}, {}, True),
         ({"slot": str(T0)}, {"slot": str(T0 + HOUR)}, False),
         ({}, {"slot": str(T0 + HOUR)}, False),
+        ({"slot": str(T0)}, {"slot": str(T0 + HOUR + 3 * 10**9)}, True),
         ({"slot": str(T0), "phase": "CONTINUED"}, {"slot": str(T0 + HOUR)}, True),
         ({"phase": "SUCCEEDED", "delta": {"rows": "UNMET"}}, {}, False),
         ({"phase": "SKIPPED"}, {}, True),
@@ -108,6 +109,12 @@ def test_a_skipped_job_is_not_repaired_by_the_next_one_under_its_name(tmp_path):
     entries = [job(1, 0, phase="SKIPPED"), job(2, 24, "SATISFIED")]
     write(tmp_path / "index", entries)
     assert runs_in(tmp_path / "index", entries) == [([1], "VIOLATED"), ([2], "SATISFIED")]
+
+
+def test_a_new_run_under_the_key_of_a_first_job_does_not_repair_its_retry(tmp_path):
+    entries = [job(1, 0, labels={}), job(2, 1, labels={"finality.continues": "r1"}), job(1, 72, "SATISFIED", {})]
+    write(tmp_path / "index", entries)
+    assert runs_in(tmp_path / "index", entries[1:]) == [([2], "VIOLATED"), ([1], "SATISFIED")]
 
 
 def test_a_job_that_starts_after_its_successor_was_queued_is_counted_once(tmp_path):

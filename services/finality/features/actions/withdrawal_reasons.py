@@ -22,6 +22,7 @@ from finality.features.series.settings_lookup import Registry
 from finality.index.find_runs import RunQuery
 from finality.index.indexed_runs import IndexedRuns
 from finality.index.read_index import IndexReader
+from finality.index.run_jobs import jobs_of_run
 from finality.index.runs import StoredRun
 from finality.index.series_members import EXPECTED, is_placeholder_key
 from finality.index.slot_keys import slot_id
@@ -74,6 +75,8 @@ def reason_to_withdraw(jobs: IndexReader, question: Question, sent: Callable[[],
         return f"the failure was reported late and {later} has run since"
     if not order.requested_by and (missed := _slot_acted_on(jobs, run, order.action, sent)):
         return f"the action has already run for its slot, {missed}"
+    if not order.requested_by and (earlier := _predecessor_acted_on(jobs, run, order.action, sent)):
+        return f"the action has already run for an earlier job of its run, {earlier}"
     if not question.is_rerun:
         return ""
     if has_news and run.phase not in ENDED and run.start_ns > made:
@@ -159,6 +162,14 @@ def _slot_acted_on(jobs: IndexReader, run: StoredRun, action: str, sent: Callabl
         if done.action == action and _was_sent(done) and (is_own or _is_named_after_slot(jobs, done.job, run)):
             return done.job
     return ""
+
+
+def _predecessor_acted_on(jobs: IndexReader, run: StoredRun, action: str, sent: Callable[[], Iterable[Done]]) -> str:
+    """Return another job of the run for which `action` was sent, or "". A new ID gives a run no new budget."""
+    if run.succession is None or run.succession.first_job == run.job:
+        return ""
+    others = set(jobs.ask(jobs_of_run, run.job).keys) - {run.job}
+    return next((done.job for done in sent() if done.job in others and done.action == action and _was_sent(done)), "")
 
 
 def _is_named_after_slot(jobs: IndexReader, job: str, run: StoredRun) -> bool:

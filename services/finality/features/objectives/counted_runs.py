@@ -126,6 +126,8 @@ class ContractRuns:
                 # The runs that have used one key can have different contracts.
                 is_own = run.run.contract[0] == self._place[1] and not run.run.is_rerun
                 is_listed = is_own or job.id not in self._jobs.former_contracts
+                if run.run.counted_as and not self._jobs.has_earlier_rules:
+                    continue  # A successor stands for this earlier use of the key.
                 if is_listed and since <= run.time < until and (job.id, run.entries[-1][0].number) not in self._merged:
                     yield self._with_late_run(run)
 

@@ -8,8 +8,8 @@ import msgspec
 class Succession(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
     """What a job takes from the jobs that are linked to it. All times are ns UTC, and 0 means unknown.
 
-    The jobs of a run have the same `first_job`, and one of them stands for the run. It lists the `others`, and they
-    name it in `counted_as`. In a long run, these two fields are current only for the latest jobs.
+    The jobs of a run have the same `first_job` and `first_ns`, and one of them stands for the run. It lists the
+    `others`, and they name it in `counted_as`. In a long run, only the latest jobs keep these two current.
 
     `since_ns` is when the run appeared or its limits last restarted, and `deadline_since_ns` is the same or the run's
     slot. `unmet` has the expected and the actual text of each limit that the job keeps but the run exceeds.
