@@ -89,6 +89,7 @@ class Attempt:
     error: str = ""  # the error line that notifications must quote
     output: str = ""  # its whole output, which ends with the error line
     details: dict = field(default_factory=dict)  # further fields of its canonical events
+    continues: str = ""  # If it has a new ID, this is the earlier ID of its run that it names.
 
     def __post_init__(self):
         self.reports = [Report("start", self.start), Report("end", self.end)][: 1 if self.ending == "hung" else 2]

@@ -126,9 +126,9 @@ def record_script_reports(day, tenant, reports, is_accepted):
 
 
 def _run_id(run, attempt):
-    """Return the run ID that an attempt reports. A retry keeps the ID of its run, and a rerun gets a new one."""
-    is_rerun = attempt.started_by in ("action", "operator")
-    ident = f"{run.id}-{run.attempts.index(attempt)}" if is_rerun else run.id
+    """Return the run ID that an attempt reports. A rerun gets a new one, and so does a retry that names the old one."""
+    has_new_id = attempt.started_by in ("action", "operator") or attempt.continues
+    ident = f"{run.id}-{run.attempts.index(attempt)}" if has_new_id else run.id
     return str(uuid.uuid5(uuid.NAMESPACE_OID, ident)) if run.series.channel == "openlineage" else ident
 
 
@@ -193,6 +193,9 @@ def canonical_event(run, attempt, report):
         event["start"] = iso(attempt.start)
     if attempt.started_by in ("action", "operator"):
         event["labels"][_ORDER] = attempt.variables["FINALITY_ORDER"]
+    elif attempt.continues:
+        event["labels"]["finality.continues"] = attempt.continues
+        _add_trigger(event, run, attempt)
     else:
         event["attempt"] += run.attempts.index(attempt)
         _add_trigger(event, run, attempt)

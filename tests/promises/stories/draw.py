@@ -129,6 +129,7 @@ class _StoryGenerator:
         self._add_second_host()
         self._add_steps_across_runs()
         self._add_renames()
+        self._add_linked_retries()
         mirror = rng.choice(OTHER_KINDS) if self._chance(0.25) else ""
         quiet = rng.choice(("", "2m", "2m"))
         return Story(self._seed, designs, tuple(self._steps), self._link, start, quiet, self._chance(0.7), mirror)
@@ -192,6 +193,29 @@ class _StoryGenerator:
                 self._steps.insert(rng.randint(at + 1, len(self._steps)), Step("undo_rename", contract, during))
             elif options:
                 self._steps.insert(traffic.randint(at + 1, len(self._steps)), Step("select_new_name", contract))
+
+    def _add_linked_retries(self):
+        """Retry some failures under a new ID, after the period of a report or before their own ending has arrived."""
+        rng = Random(f"{self._seed}/links")  # A separate generator keeps the rest of the story stable.
+        if self._is_calm or rng.random() >= 0.7:
+            return
+        failures = [at for at, step in enumerate(self._steps) if step.options.get("ending") == "failed"]
+        for at in reversed([at for at in failures if self._steps[at].name == "run"][:3]):
+            step = self._steps[at]
+            design = self._designs[step.contract]
+            if design.channel != "canonical" or not design.is_repeatable:
+                continue
+            if "overtaken_s" in step.options:
+                self._steps[at] = replace(step, options=step.options | {"has_new_id": True})
+                continue
+            link = rng.choice(("first", "previous"))
+            endings = [rng.choice(("succeeded", "failed", "failed", "killed")) for _ in range(rng.randint(1, 2))]
+            names = ("retry_after_period", "retry")
+            retries = [
+                Step(name, step.contract, {"ending": one, "link": link})
+                for name, one in zip(names, endings, strict=False)
+            ]
+            self._steps[at + 1 : at + 1] = retries
 
     def _start(self):
         """Choose the start time. A story near a holiday or a daylight saving change gets a schedule in that zone."""

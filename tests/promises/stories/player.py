@@ -175,7 +175,13 @@ class StoryPlayer(Day):
         return max(last, self._follow_ups_due) + PROPAGATION_S < self.now
 
     def key_of(self, run):
-        """Return the key of the run's own job, or of its missed slot once that has been observed."""
+        """Return the key of the run's own job, or of its missed slot once that has been observed.
+
+        If the run has several IDs, it is that of the job whose change the list has shown last.
+        """
+        if any(attempt.continues for attempt in run.attempts):
+            keys = [attempt.key for attempt in reversed(run.started_by("scheduler", "person"))]
+            return max(keys, key=lambda key: self.seen.jobs[key][-1].at if key in self.seen.jobs else -inf)
         if own := run.started_by("scheduler"):
             return own[0].key
         slots = (key for key in self.seen.jobs if "@" in key and "expected" in key)

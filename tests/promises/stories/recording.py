@@ -124,5 +124,9 @@ def _disordered(events, run, changes, rng):
 
 
 def _requests(tenant, run, events):
-    key = f"{tenant}/canonical/{run.instance}/run/{run.id}"
-    return [Request(at, tenant, "POST", "events/canonical", event | {"job": key}) for at, event in events]
+    requests = []
+    for at, event in events:
+        ident = event["job"].rpartition("/")[2] if "finality.continues" in event["labels"] else run.id
+        key = f"{tenant}/canonical/{run.instance}/run/{ident}"
+        requests.append(Request(at, tenant, "POST", "events/canonical", event | {"job": key}))
+    return requests

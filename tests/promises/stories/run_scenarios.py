@@ -48,6 +48,7 @@ class RunScenario:
     is_shuffled: bool = False  # Its reports arrive twice, and in reverse order after it has ended.
     overtaken_s: int = 0  # Its ending arrives this late, after a retry.
     overtaken_by: str = "killed"  # how that retry ends. Unless it is cancelled, it starts after `settle`.
+    has_new_id: bool = False  # That retry has a new ID if the first attempt has failed.
     seconds: int = USUAL_DURATION_S
     delay_s: int = 0  # All its reports arrive this late, and its miss waits for a quiet minute.
 
@@ -114,6 +115,7 @@ def build_attempts(company, run, design, scenario, created, slot):
         attempt.reports[-1].delay = scenario.overtaken_s + pause - 1
         retry = RunScenario(scenario.overtaken_by)
         run.attempts.append(build_further_attempt(company, run, design, retry, attempt.end + pause, "person"))
+        run.attempts[-1].continues = run.id if scenario.has_new_id and attempt.ending == "failed" else ""
 
 
 def build_further_attempt(company, run, design, scenario, start, started_by):

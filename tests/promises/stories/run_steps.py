@@ -72,10 +72,11 @@ def wait(player, contract, seconds=20):
     yield player.now + seconds
 
 
-def retry(player, contract, ending="succeeded", is_slow=False, is_older=False):
+def retry(player, contract, ending="succeeded", is_slow=False, is_older=False, link=""):
     """Start another attempt of the latest run in its own system, as clearing a run in Airflow does.
 
-    With `is_older`, it is the last run before the latest miss, once that miss has its outcome.
+    With `is_older`, it is the last run before the latest miss, once that miss has its outcome. With `link`, a
+    failure's retry has a new ID, and names the "first" or the "previous" ID of its run.
     """
     missed = _latest(player, contract, _has_missed) if is_older else None
     if is_older and (missed is None or not (yield from _wait_until_final(player, missed))):
@@ -86,15 +87,29 @@ def retry(player, contract, ending="succeeded", is_slow=False, is_older=False):
         return False
     if not found.attempts or found.started_by("action", "operator") or found.rerun_requests:
         return False
+    is_linked = any(attempt.continues for attempt in found.attempts)
+    if (link or is_linked) and not _can_get_new_id(player, found):
+        return False
     scenario = RunScenario(ending, "time" if is_slow and ending != "hung" else "").normalized(player.designs[found])
     attempt = build_further_attempt(player.company, found, player.designs[found], scenario, player.now + 1, "person")
     if is_slow and not scenario.term and ending != "hung":
         attempt.seconds = 40
         attempt.reports[-1].at = attempt.end
+    if link or is_linked:
+        attempt.continues = found.id if link == "first" else found.attempts[-1].key.rpartition("/")[2]
     found.attempts.append(attempt)
     reporters.start(player, found, attempt)
     yield player.now + 2
     return True
+
+
+def retry_after_period(player, contract, ending="failed", link="previous"):
+    """Read the report on a period with a miss, and then retry that run under a new ID."""
+    found = _latest(player, contract, lambda run: _is_repeatable(player, contract, run) and _has_only_failed(run))
+    if found is None or not (yield from _wait_until_final(player, found)) or not _can_get_new_id(player, found):
+        return False
+    yield from player.observer.read_past_report(player.now)
+    return (yield from retry(player, contract, ending, link=link))
 
 
 def rerun(player, contract, ending="succeeded"):
@@ -276,6 +291,17 @@ def _is_repeatable(player, contract, run):
     return is_repeatable and not (contract.role or is_dismissed or is_inactive or run.exemption)
 
 
+def _has_only_failed(run):
+    endings = {attempt.ending for attempt in run.attempts}
+    return "failed" in endings and endings <= {"retrying", "failed", "killed"}
+
+
+def _can_get_new_id(player, run):
+    """Whether a job that names this run is a further attempt. The truth has no place for an action after that."""
+    is_current = run.series.channel == "canonical" and not player.company.predates_fold_switch(run)
+    return is_current and _has_only_failed(run) and bool(run.actions or not run.terms.action)
+
+
 def _wait_until_final(player, run):
     """Return whether the run has an outcome that takes account of all its attempts."""
 
@@ -292,4 +318,17 @@ def _wait_until_final(player, run):
     return (yield from player.wait_until_shown(run, is_final))
 
 
-STEPS = (run, late_failure, wait, retry, rerun, reuse_key, excuse, withdraw_excuse, close_run, quarantine, redact)
+STEPS = (
+    run,
+    late_failure,
+    wait,
+    retry,
+    retry_after_period,
+    rerun,
+    reuse_key,
+    excuse,
+    withdraw_excuse,
+    close_run,
+    quarantine,
+    redact,
+)
