@@ -36,6 +36,9 @@ def renamed_job(browser: Browser, base: str) -> list[str]:
     user.apply(old, EVERY_10_MINUTES + "  alerts: {routes: [{receivers: [analytics]}]}\n")
     _next_slot(user)
     user.report(old, "1", "SUCCEEDED")
+    declined = {"tenant": "beta", "series": old, "notify": []}  # Otherwise it would have a last resort.
+    headers = {"authorization": f"Bearer {user.token}"}
+    assert user.context.request.post(f"{base}/api/v1/destinations/set", data=declined, headers=headers).ok
     user.open("/")
     user.sees(".overview", "Notifies no one")
     user.look_at_both_widths("no-one-overview")

@@ -51,7 +51,7 @@ def test_missing_topics_give_503_and_exec_keeps_its_report(serve, stack1, kafka,
     kafka.delete(names.raw("canonical"))
     environment = {"FINALITY_URL": site.url, "FINALITY_SPOOL": str(tmp_path / "spool")}
     done = finality("exec", "--name", "backup", "--", "false", folder=tmp_path, **environment)
-    assert "it will be sent by the next call" in done.err
+    assert "it will be sent in the background, or by the next call" in done.err
     assert names.raw("canonical") in site.logs("reports_not_stored")["message"]
 
     kafka.create(names.raw("canonical"), 1, {})

@@ -20,6 +20,7 @@ from finality.api.access.session_routes import session_routes
 from finality.api.http.serve import Server
 from finality.core.contracts.read_yaml import load_contract
 from finality.features.alerts.alert_state import ALERT, StoredAlert
+from finality.features.alerts.outbox.conditions import add_job
 from finality.features.alerts.problem import Problem
 from finality.features.contracts.apply import Applied
 from finality.lab.example_jobs import recurring_events
@@ -53,7 +54,8 @@ def _open_alerts(gate: GateCase) -> None:
     for contract, series, jobs in (("nightly-data", "", 2), ("default", "crm-sync", 3)):
         alert = StoredAlert("default", contract, "VIOLATED", series=series)
         for number in range(jobs):
-            alert.add(Problem("VIOLATED", "default", contract, f"default/a/b/c/{number}", {}, {}, gate.now), now, 1)
+            problem = Problem("VIOLATED", "default", contract, f"default/a/b/c/{number}", {}, {}, gate.now)
+            add_job(alert, problem, now, 1)
         gate.gate.put_note(ALERT, contract, msgspec.to_builtins(alert))
 
 
