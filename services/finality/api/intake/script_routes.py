@@ -32,7 +32,7 @@ from finality.api.intake.bodies import BODY
 from finality.api.intake.ping_names import Contracts, series_of_ping
 from finality.api.intake.ping_pairing import OpenRuns, Started
 from finality.api.intake.request_to_records import Foreign
-from finality.api.intake.retries_by_hand import attempt_numbers, unknown_runs
+from finality.api.intake.unknown_retries import unknown_runs
 from finality.api.intake.routes import Accepted, body_of
 from finality.api.intake.script_outputs import output_handler
 from finality.api.intake.script_runs import RUN_ID, ScriptReport, record_of, script_key
@@ -112,12 +112,10 @@ def script_routes(
         body = await request.body()
         with refusals():
             reports = await sync_to_thread(_reports_in, body, scrub)
-            attempts = [1 + one.earlier_tries for one in reports]
             unknown: tuple[str, ...] = ()
             if any(one.is_by_hand for one in reports):
                 unknown = await sync_to_thread(unknown_runs, tenant, reports, index)
-                attempts = await sync_to_thread(attempt_numbers, tenant, reports, index)
-            records = [record_of(tenant, one, attempt=number) for one, number in zip(reports, attempts, strict=True)]
+            records = [record_of(tenant, one) for one in reports]
         ended = list(filter(ends_application, reports))
         failed = [one for one in ended if one.phase != "SUCCEEDED"]
         await admission.send("canonical", [*records, *(query_ending(tenant, one) for one in failed)], sender)

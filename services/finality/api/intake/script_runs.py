@@ -10,7 +10,7 @@ import msgspec
 from finality.api.intake.request_to_records import Sent, series_of
 from finality.core.contracts.schedule_fields import NO_ACTION_METRIC
 from finality.core.errors import Rejected, UsageError
-from finality.core.event import DELAYED, ORDER_LABEL, PING, UNREADABLE, Event, check_event, encode_event
+from finality.core.event import BY_START, DELAYED, ORDER_LABEL, PING, UNREADABLE, Event, check_event, encode_event
 from finality.core.job_key import job_key
 from finality.features.scripts.arguments import MAX_ATTEMPTS
 from finality.features.scripts.reported_run import RUN_ID, check_labels, check_name
@@ -63,11 +63,14 @@ def script_key(tenant: str, report: ScriptReport) -> str:
     return job_key(tenant, "script", "default", "run", f"{check_name(report.name)}@{report.id}")
 
 
-def record_of(tenant: str, report: ScriptReport, is_ping: bool = False, attempt: int = 1, series: str = "") -> Sent:
+def record_of(tenant: str, report: ScriptReport, is_ping: bool = False, series: str = "") -> Sent:
     """Convert a script's report into a canonical source record. Raises `UsageError` for an invalid report.
 
-    All end pings of a run have the same revision, so contradictory ones are treated as a conflict.
+    All end pings of a run have the same revision, so contradictory ones are treated as a conflict. A retry by hand has
+    no attempt number. The fold derives that from its start, and finds its events by their revision epoch.
     """
+    if report.is_by_hand and not report.start:
+        raise UsageError(f"the retry of {report.name} has no start, so it cannot be ordered among the run's attempts")
     start, end = (str(moment) if moment else "" for moment in (report.start, report.end))
     is_delayed = 0 < (report.end or report.start) < time.time_ns() - _PROMPT_NS
     is_retrying = report.will_retry and report.phase == "FAILED"
@@ -84,7 +87,8 @@ def record_of(tenant: str, report: ScriptReport, is_ping: bool = False, attempt:
     try:
         event = Event(
             at=end or start,
-            attempt=attempt,
+            attempt=0 if report.is_by_hand else 1 + report.earlier_tries,
+            conditions={BY_START: True} if report.is_by_hand else {},
             created=start,  # The end may arrive before the start.
             end=end,
             job=script_key(tenant, report),
@@ -95,7 +99,8 @@ def record_of(tenant: str, report: ScriptReport, is_ping: bool = False, attempt:
             phase="RETRYING" if is_retrying else report.phase,
             precision="ns",
             reason=report.reason,
-            revision=str((attempt - 1) * _REVISIONS + revision),
+            revision=str(report.earlier_tries * _REVISIONS + revision),
+            revision_epoch=str(report.start // 10**6) if report.is_by_hand else "",
             series=series or report.name,
             start=start,
         )

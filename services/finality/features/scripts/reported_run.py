@@ -110,10 +110,7 @@ class ReportedRun:
         self._rerun = {"is_retry": True}
 
     def next_try(self) -> ReportedRun:
-        """Return the next attempt of this run, which starts now.
-
-        The API numbers it from the first try, because its index may not have the earlier ones yet.
-        """
+        """Return the next attempt of this run, which starts now."""
         run = ReportedRun(self.name, self._warn, self._tenant, self._url, self._token)
         run.id = self.id
         run.is_detached = self.is_detached

@@ -41,6 +41,7 @@ OPEN_IN_GAP = 32768
 JUDGES_ATTEMPTS = 65536  # The job was first seen under fold version 5.
 OWN_LIMITS = 131072  # Its attempts have been judged under fold version 6.
 SEEN_UNDER_7 = 262144  # The job was first seen under fold version 7.
+BY_START = 524288  # Each of its unnumbered starts is an attempt.
 _TIMERS = {"deadline": 0, "settle": 0, "hold": 0, "lease": 0, "command": 0}
 
 
@@ -203,7 +204,7 @@ class Job:
             self.slot = None
             description.slot = None
         one = Observation(event, phase_counts, version, not self.is_v4 and self.slot_counts(event, version))
-        if self.is_v5 and (self.run is not None or needs_reports(self, one)):
+        if self.is_v5 and (self.run is not None or BY_START in self.flags or needs_reports(self, one)):
             self._take_reports(keep_reports(self), event, one)
             return False
         if self.is_v4:
@@ -296,6 +297,8 @@ class Job:
         observed = list(observations_in(row, bool(row[15] & DELETED)))
         seen = Evidence(observed)
         seen.bounded = bool(row[15] & MANY)
+        if row[15] & BY_START:
+            seen.count_each_start()
         self._stone, self._facts = b"", (seen, Description(observed, seen))
         if self.is_v4:
             self._apply_values(seen)

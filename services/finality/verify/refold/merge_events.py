@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Iterable
+from itertools import count
 from typing import Any, cast
 
 from finality.verify.refold.parse_events import ENDED, key_of_order, step_of
@@ -67,6 +68,7 @@ class Evidence:
     - `bounded` means that a size limit was reached. `rare` means that an observation had a rarely used field.
     - `ended` means that the phase is terminal.
     - `attempts` is the highest attempt number, or the number of distinct starts.
+    - `placed` has each unnumbered start with its attempt. It is None unless the job has the flag 524288.
     - `start` is the last attempt's start. `earliest` is the earliest of the creation and the starts.
     - `overtaken_number` is the number of the attempt that the job shows, if a later one is listed.
     - `repeat_time` is when the shown attempt began, if it repeats a success.
@@ -86,6 +88,7 @@ class Evidence:
         self.attempts = self.last_number = 0
         self.starts: list[int] = []
         self.numbered: dict[int, int | None] = {}
+        self.placed: list[tuple[int, int]] | None = None
         self.metrics: dict[str, tuple[Order, str, bool]] = {}
         self.conditions: list[str] = []
         self.parts: list[str] = []
@@ -159,7 +162,23 @@ class Evidence:
                 times = {self.created, *self.starts[:1], *self.numbered.values()} - {None}
                 self.earliest = min(cast("set[int]", times), default=None)
         self.attempts = max(len(self.starts), self.last_number)
+        if self.placed is not None:
+            self.count_each_start()
         self.start = self.numbered[self.last_number] if self.numbered else self.starts[-1]
+
+    def count_each_start(self) -> None:
+        """Make each unnumbered start an attempt, now and after every further observation (section 31)."""
+        self.placed = []
+        previous = 0
+        for start in self.starts:
+            begun = {number: time for number, time in self.numbered.items() if time is not None and time <= start}
+            attempt = max((number for number in begun if begun[number] == start), default=0)
+            if not attempt:
+                free = (number for number in count(max([previous, *begun]) + 1) if number not in self.numbered)
+                attempt = next(free)
+                previous = attempt
+            self.placed.append((start, attempt))
+        self.attempts = max(len(self.starts), self.last_number, previous)
 
     def _rare_facts(self, one: Observation) -> None:
         self.rare = True

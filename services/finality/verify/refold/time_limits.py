@@ -6,7 +6,7 @@ import re
 from typing import Any
 
 from finality.verify.refold.attempts.run import Limit
-from finality.verify.refold.job_state import BEYOND_LIMIT, DISPUTED, EXPIRED, IMPORTED, Job
+from finality.verify.refold.job_state import BEYOND_LIMIT, BY_START, DISPUTED, EXPIRED, IMPORTED, Job
 from finality.verify.refold.parse_events import ENDED, time_of
 from finality.verify.refold.partition_interface import World
 
@@ -71,6 +71,9 @@ def prepare(world: World, job: Job, event: dict[str, Any]) -> None:
     is_open = job.key in world.open_jobs
     if job.stored and event["history"]:
         job.flags.add(IMPORTED)
+    if world.fold_version >= 7 and event["conditions"].get("finality.by_start"):
+        job.flags.add(BY_START)
+        job.evidence.count_each_start()
     if not job.is_v5 and job.contract.deadline and _is_new_attempt(job, event) and _restarts(job, event, is_open):
         job.restart = event["start"]
         job.rare = True

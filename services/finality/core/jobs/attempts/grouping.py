@@ -13,6 +13,7 @@ from finality.core.jobs.attempts.order_keys import (
     BY_TIME,
     key_time,
     lacks_number,
+    revision_epoch,
     with_number,
 )
 from finality.core.jobs.attempts.records import (
@@ -103,6 +104,10 @@ def _grouped(job: Job, attempts: Attempts) -> tuple[dict[int, list[Report]], dic
             begins[report.number] = (
                 earliest(begins.get(report.number, NO_TIME), report.first) if start == NO_TIME else start
             )
+    derived = job.derived_numbers
+    derived_starts = {number: start for start, number in derived.items()}
+    by_epoch: dict[int | None, int] = {start // 10**6: number for start, number in derived.items()}
+    begins |= derived_starts
     own = [number for number in numbered if number not in reruns]
     before_numbered = max(min(own) - 1, 1) if own else max(len(job.starts), 1)
     if not (own or job.starts) and any(report.claims and report.reason == "NEVER_BEGAN" for report in reports):
@@ -112,6 +117,8 @@ def _grouped(job: Job, attempts: Attempts) -> tuple[dict[int, list[Report]], dic
     def number_of(report: Report) -> int:
         if report.number:
             return report.number
+        if number := by_epoch.get(revision_epoch(report.order)):  # Its time would not do, because attempts can overlap.
+            return number
         time = report.first
         number = max((one for one, begin in begins.items() if time == NO_TIME or NO_TIME != begin <= time), default=0)
         if not number:
@@ -124,7 +131,7 @@ def _grouped(job: Job, attempts: Attempts) -> tuple[dict[int, list[Report]], dic
     latest = max(revised)[1] if revised else 0
     for number, report in placed:  # A source's latest revision describes its last attempt, whatever its number.
         groups.setdefault(min(number, latest) if revised and _is_revised(report) else number, []).append(report)
-    return groups, dict(enumerate(job.starts[:before_numbered], 1)) | numbered
+    return groups, (derived_starts or dict(enumerate(job.starts[:before_numbered], 1))) | numbered
 
 
 def _is_revised(report: Report) -> bool:

@@ -36,6 +36,11 @@ def key_time(order: OrderKey) -> int:
     return order[_PLACE] // _RANKS if order[BASIS] == BY_TIME else NO_TIME
 
 
+def revision_epoch(order: OrderKey) -> int | None:
+    """Return the revision epoch of a key, or None if it is not ordered by revision."""
+    return order[_NUMBER] if order[BASIS] == BY_REVISION else None
+
+
 def lacks_number(order: OrderKey) -> bool:
     """Whether a key is ordered by time and names no attempt."""
     return order[BASIS] == BY_TIME and order[_NUMBER] == 0

@@ -34,7 +34,10 @@ class Numbering:
             if one.number and one.number not in self._reruns:
                 first = earliest(self._beginnings.get(one.number), one.first)
                 self._beginnings[one.number] = first_known(seen.numbered.get(one.number), first)
-        placed = [(one, one.number or self._attempt_at(one.first)) for one in reports]
+        self._placed_starts = {number: start for start, number in seen.placed or ()}
+        self._beginnings.update(self._placed_starts)
+        by_key = {(1, start // 1_000_000): number for start, number in seen.placed or ()}
+        placed = [(one, one.number or by_key.get(one.order[:2]) or self._attempt_at(one.first)) for one in reports]
         revisions = [(one.order, number) for one, number in placed if one.claims and one.order[0] == 1]
         self.groups: dict[int, list[Report]] = {}
         for one, number in placed:
@@ -59,6 +62,8 @@ class Numbering:
         return min(attempt, min(self._reruns) - 1) if self._reruns else attempt
 
     def _start_of(self, number: int) -> int | None:
+        if self._placed_starts:
+            return self._seen.numbered.get(number, self._placed_starts.get(number))
         starts = self._seen.starts[: self._last_unnumbered]
         return self._seen.numbered.get(number, starts[number - 1] if 0 < number <= len(starts) else None)
 
