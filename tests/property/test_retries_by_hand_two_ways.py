@@ -56,7 +56,11 @@ SECOND_TRY = {"is_retry": True, "earlier_tries": 1, "first_try": BEGIN + HOUR}
 RUNS = {
     "fails": (first_call("SUCCEEDED") + by_hand(1, "FAILED"), "VIOLATED", "RRSF"),
     "repairs": (first_call("FAILED") + by_hand(1, "FAILED") + by_hand(2, "SUCCEEDED"), "SATISFIED", "RRFFS"),
-    "has too few rows": (first_call("FAILED") + by_hand(1, "FAILED") + by_hand(2, "SUCCEEDED", rows=0), "VIOLATED", "RRFFS"),
+    "has too few rows": (
+        first_call("FAILED") + by_hand(1, "FAILED") + by_hand(2, "SUCCEEDED", rows=0),
+        "VIOLATED",
+        "RRFFS",
+    ),
     "tries twice": (
         first_call("FAILED")
         + by_hand(1, "FAILED", will_retry=True)

@@ -78,7 +78,8 @@ class InterimTasks:
             self._collectors.delayed_until,
         )
         has_label_filters = any(receiver.labels for receiver in options.receivers.values())
-        self._misses = InterimMisses(alerting, contract_of, problems.is_history, has_label_filters, clock)
+        settle_ns = int(self.site.genesis.parameters.settle)
+        self._misses = InterimMisses(alerting, contract_of, problems.is_history, has_label_filters, settle_ns, clock)
         tasks = [
             Task("interim-notes", self._follow_notes),
             Task("interim-outcomes", self._read_outcomes),
@@ -114,6 +115,8 @@ class InterimTasks:
                 self.leads = entries.leads
             for partition, block in blocks if self.leads else ():
                 self._misses.take(partition, block)
+            if self.leads:
+                self._misses.record(entries.read_since_ns)
         except BaseException:
             self._stop_reading()  # The next reader starts at the cursors again, so it skips nothing.
             raise

@@ -17,6 +17,7 @@ from promises.receivers import system_receiver, usual_receivers
 from promises.virtual.substitution import load_product
 
 BY_SERIES = {"groupBy": "series"}
+CONTINUES = "finality.continues"
 STOP = Fault("stop", "validator", 0, 0)
 
 
@@ -124,6 +125,75 @@ def one_off(teams):
     assert [row["data"]["why"] for row in teams.sent("acme")] == ["aged"]
 
 
+def report(teams, ident, series, phase, **fields):
+    event = {"job": f"acme/canonical/prod/run/{ident}", "series": series, "phase": phase}
+    teams.request("acme", "events/canonical", event | {"at": str(teams.site.wall_ns())} | fields)
+
+
+def fail_and_retry(teams, series):
+    """Report a failure, and three seconds later the start of its retry under a new ID."""
+    report(teams, f"{series}-first", series, "FAILED")
+    teams.site.wait(3)
+    report(teams, f"{series}-second", series, "RUNNING", labels={CONTINUES: f"{series}-first"})
+    teams.site.wait(3)
+
+
+def retries(teams):
+    """A healthy retry under a new ID pages no one, wherever its link lies. A failed one is sent once."""
+    teams.apply("acme", "all", selector={"series": "*"}, settle="30s", alerts=BY_SERIES)
+    fail_and_retry(teams, "processed")  # Alerting has read this link, but not the outcome of the failure.
+    teams.site.begin_fault(STOP)
+    unread = [f"unread-{number}" for number in range(4)]
+    for series in unread:
+        fail_and_retry(teams, series)
+    teams.site.wait(150)
+    teams.site.end_fault(STOP)
+    with held_rebuild(teams):
+        for series in ("healthy", "broken"):
+            fail_and_retry(teams, series)
+        report(teams, "plain", "plain", "FAILED")
+        teams.site.wait(60)
+        for series in ("processed", *unread, "healthy"):
+            report(teams, f"{series}-second", series, "SUCCEEDED")
+        report(teams, "broken-second", "broken", "FAILED")
+        teams.site.wait(60)
+        assert_sent(teams, ("opened", "plain"))
+    assert_sent(teams, ("opened", "broken"))
+
+
+def relapse(teams):
+    """A failure after a recovery is sent, whether the earlier alert opened before the rebuild or during it."""
+    teams.apply("acme", "all", selector={"series": "*"}, alerts=BY_SERIES)
+    names = ("before", "during")
+    teams.run("acme", "before", "before-1", "FAILED")
+    with held_rebuild(teams):
+        teams.run("acme", "during", "during-1", "FAILED")
+        assert_sent(teams, ("opened", "before"), ("opened", "during"))
+        for series in names:
+            teams.run("acme", series, f"{series}-2")
+        teams.site.wait(600)
+        for series in names:
+            teams.run("acme", series, f"{series}-3", "FAILED", message="disk full")
+    told = [row["data"]["series"] for row in teams.sent("acme") if "disk full" in row["data"]["summary"]]
+    assert sorted(told) == list(names), teams.sent("acme")
+
+
+def dependant(teams):
+    """The miss of a dependant waits for the index, and then joins the incident of its upstream run."""
+    teams.apply("acme", "import", alerts=BY_SERIES)
+    teams.apply("acme", "report", after=[{"series": "import"}], alerts=BY_SERIES)
+    teams.run("acme", "import", "import-1")
+    teams.run("acme", "report", "report-1")
+    with held_rebuild(teams):
+        teams.run("acme", "import", "import-2", "FAILED")
+        job = teams.run("acme", "report", "report-2", "FAILED")
+        teams.site.wait(120)
+        assert_sent(teams, ("opened", "import"))
+    teams.site.wait(60)
+    assert_sent(teams, ("reminder", "import"))
+    assert [one["state"] for one in teams.request("acme", f"jobs/{job}/notifications")["notifications"]] == ["merged"]
+
+
 def long_history(teams):
     """The log records that are read before the first notification do not grow with the history."""
     teams.apply("acme", "all", selector={"series": "*"}, alerts=BY_SERIES)
@@ -147,6 +217,7 @@ if __name__ == "__main__":
     load_product()
     validator_interim.FAR_ENTRIES = 0
     with tempfile.TemporaryDirectory() as folder:
-        story = {one.__name__: one for one in (failures, slots, one_off, long_history)}[sys.argv[1]]
+        stories = (failures, slots, one_off, retries, relapse, dependant, long_history)
+        story = {one.__name__: one for one in stories}[sys.argv[1]]
         setup = Setup([*usual_receivers(), system_receiver()], digest_every=20)
         story(Teams(Path(folder), [], setup, "2m" if story is one_off else ""))

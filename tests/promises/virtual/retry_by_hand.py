@@ -8,6 +8,7 @@ from finality.core.contracts.format_durations import rounded_duration
 from finality.features.scripts.command import flush
 from finality.features.scripts.reported_run import ReportedRun
 from promises.virtual.first_token import TokenlessTeam
+from promises.virtual.rebuilt_index import held_rebuild
 from promises.virtual.substitution import load_product
 
 WARNINGS = []
@@ -97,6 +98,16 @@ def only_the_last_automatic_attempt_notifies(team):
     assert "error 2" in team.messages()
 
 
+def a_retry_needs_no_index(team):
+    for last, by_hand, outcome in (("SUCCEEDED", "FAILED", "VIOLATED"), ("FAILED", "SUCCEEDED", "SATISFIED")):
+        team.messages(3_700)
+        run_id = run_with_attempts(team, "FAILED", "FAILED", last)
+        team.site.wait(600)
+        with held_rebuild(team):
+            run_script(team, by_hand, run_id)
+        assert attempts_of(team, run_id) == (outcome, [(1, "RETRYING"), (2, "RETRYING"), (3, last), (4, by_hand)])
+
+
 if __name__ == "__main__":
     load_product()
     with tempfile.TemporaryDirectory() as folder:
@@ -109,3 +120,4 @@ if __name__ == "__main__":
         only_an_unknown_id_gets_a_warning(site)
         spooled_retries_keep_their_order(site)
         only_the_last_automatic_attempt_notifies(site)
+        a_retry_needs_no_index(site)

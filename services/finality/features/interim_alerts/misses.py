@@ -10,6 +10,7 @@ from finality.core.log.read_entries import CertifiedEntry
 from finality.features.alerts.rules.describe_problem import is_repeat, problem_of, with_remarks, zone_of
 from finality.features.alerts.rules.misses_from_entries import ContractOf, record_of
 from finality.features.alerts.service import Alerting
+from finality.features.interim_alerts.linked_runs import FoundMiss, LinkedRuns
 from finality.index.branches import member_labels
 from finality.index.changes_from_entries import is_indexed
 from finality.index.launched_spark_runs import is_left_to_launcher
@@ -36,27 +37,46 @@ class InterimMisses:
         contract_of: ContractOf,
         is_history: Callable[[StoredRun], bool],
         has_label_filters: bool,
+        built_in_settle_ns: int,
         clock: Clock,
     ) -> None:
         self._alerting = alerting
         self._contract_of = contract_of
         self._is_history = is_history
         self._has_label_filters = has_label_filters
+        self._built_in_settle_ns = built_in_settle_ns
+        self._linked = LinkedRuns()
         self._failed = SetAside("the outcome of job", clock)
 
     def take(self, partition: int, entries: Iterable[CertifiedEntry]) -> None:
-        """Record the misses among these entries. Raises `DependencyError`."""
+        """Collect the misses and the links among these entries. Raises `DependencyError`."""
         for certified in entries:
             head = decode_head(certified.entry)
-            if head.kind in ("delta", "outcome") and head.is_miss() and is_indexed(head.kind, head.job):
+            if head.kind in ("delta", "outcome", "amendment") and is_indexed(head.kind, head.job):
                 with self._failed.guard(head.job):
-                    self._take(partition, certified)
+                    self._linked.note(certified)
+                    if head.kind != "amendment" and head.is_miss():
+                        self._hold(partition, certified)
 
-    def _take(self, partition: int, certified: CertifiedEntry) -> None:
+    def record(self, read_since_ns: int) -> None:
+        """Record the collected misses that can be decided, given that `take` has had every entry after this time."""
+        for found in self._linked.release(read_since_ns):
+            with self._failed.guard(found.run.job):
+                self._record_if_new(found)
+
+    def _contract(self, run: StoredRun) -> Contract | None:
+        return self._contract_of(run.tenant, *run.contract) if run.contract[1] else None
+
+    def _hold(self, partition: int, certified: CertifiedEntry) -> None:
         run = decode_run(certified.entry)
-        contract = self._contract_of(run.tenant, *run.contract) if run.contract[1] else None
-        if not run.miss or _needs_other_runs(run, contract) or self._needs_labels(run, contract):
-            return
+        contract = self._contract(run)
+        if run.miss and not (_needs_other_runs(run, contract) or self._needs_labels(run, contract)):
+            settle_ns = contract.settle if contract else self._built_in_settle_ns
+            self._linked.hold(FoundMiss(partition, certified, run, run.time_ns - settle_ns))
+
+    def _record_if_new(self, found: FoundMiss) -> None:
+        partition, certified, run, _ = found
+        contract = self._contract(run)
         with self._alerting.lock:
             registry = self._alerting.registry
             run.alias = run.alias_under(registry.aliases)
@@ -78,6 +98,8 @@ class InterimMisses:
             profile=profile, receivers=rules.receivers_for(labels) or (), zone=zone_of(contract)
         )
         miss = record_of(alerting.routed(with_remarks(problem, run, 1, [], "", "")), row, facts)
+        if alerting.outbox.misses.find("failing", miss.scope):
+            return  # Only the index knows whether a success has ended that alert, so that this miss is news.
         miss.is_recurring = bool(run.group)  # Until the index knows better, the miss must not age out of its alert.
         miss.links = tuple(filter(None, (miss.parent, miss.rerun)))
         alerting.outbox.add(miss, alerting.now_ms(), is_repeat(run))

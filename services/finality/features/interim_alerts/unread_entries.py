@@ -5,8 +5,12 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterator, Mapping
 
+from finality.clock import NS_PER_MS
 from finality.core.log.read_entries import CertifiedEntry, LogStart
 from finality.features.alerts.checkpoints import Mark, position_of
+from finality.index.partial_entry_decoder import decode_head
+from finality.index.run_merging import decode_run
+from finality.index.runs import LATEST
 from finality.kafka.load_state import saved_block
 from finality.kafka.read_backwards import blocks_before
 from finality.site.log_reader import LogReader, open_log
@@ -26,6 +30,8 @@ class UnreadEntries:
 
     def __init__(self, site: OpenSite, cursors: Mapping[int, Mark]) -> None:
         self._cursors = {partition: mark.number for partition, mark in cursors.items()}
+        self._processed_ns = max((mark.at for mark in cursors.values()), default=0) * NS_PER_MS
+        self._reached_ns: dict[int, int] = {}  # how far back each partition of `_earlier` has been read
         self._earlier = deque[tuple[int, _Blocks]]()
         starts = {partition: _saved_start(site, partition) for partition in cursors}
         for partition, start in starts.items():
@@ -38,6 +44,13 @@ class UnreadEntries:
     def leads(self) -> bool:
         """Whether the log names its own site as the active one."""
         return all(view.tip.active == view.home for view in self._log.views.values())
+
+    @property
+    def read_since_ns(self) -> int:
+        """The time after which `read` has returned the entries of all partitions. It is `LATEST` while it is behind."""
+        if self._log.lag() != 0:
+            return LATEST
+        return max([self._processed_ns, *(self._reached_ns.get(partition, LATEST) for partition, _ in self._earlier)])
 
     def read(self) -> list[tuple[int, list[CertifiedEntry]]]:
         """Return some blocks, each as its partition and its unread entries. New blocks come before earlier ones."""
@@ -54,6 +67,8 @@ class UnreadEntries:
             unread = self._unread(partition, entries)
             if entries and len(unread) == len(entries):
                 self._earlier.append((partition, earlier))
+                if time_ns := _first_outcome_ns(entries):
+                    self._reached_ns[partition] = time_ns
             blocks.append((partition, unread))
             count += len(entries)
         return blocks
@@ -65,6 +80,12 @@ class UnreadEntries:
     def _unread(self, partition: int, entries: list[CertifiedEntry]) -> list[CertifiedEntry]:
         cursor = self._cursors[partition]
         return [entry for entry in entries if position_of(entry.epoch, entry.number) > cursor]
+
+
+def _first_outcome_ns(entries: list[CertifiedEntry]) -> int:
+    """Return the time of the first outcome among these entries, or 0."""
+    outcomes = (one.entry for one in entries if decode_head(one.entry).kind == "outcome")
+    return next((decode_run(entry).time_ns for entry in outcomes), 0)
 
 
 def _saved_start(site: OpenSite, partition: int) -> LogStart | None:
