@@ -186,8 +186,36 @@ def first_slots(teams):
     assert types[-1] == "resolved", types
 
 
+def restored(teams):
+    """A series that is deleted and restored has the status that it had."""
+
+    def statuses():
+        rows = teams.request("acme", "series")["series"] + teams.request("acme", "series?status=retired")["series"]
+        return {row["name"]: row["status"] for row in rows}
+
+    names = ("failing", "late", "ok", "paused", "retired")
+    for name in names:
+        teams.apply("acme", name)
+        teams.run("acme", name, name, "FAILED" if name in ("failing", "retired") else "SUCCEEDED")
+    teams.apply("acme", "late", expect={"cron": "*/5 * * * *", "grace": "1m"})
+    teams.command("series", "pause", "paused", "--for", "1d")
+    teams.command("series", "retire", "retired", "--reason", "replaced")
+    teams.site.wait(600 - teams.site.now() % 300 + 100)
+    assert statuses() == {name: name for name in names}, statuses()
+    for _ in range(2):
+        for options in ((), ("--undo",)):
+            for name in names:
+                teams.command("series", "delete", name, *options)
+            teams.site.wait(10)
+        assert statuses() == {name: name for name in names}, statuses()
+    teams.run("acme", "failing", "recovery")
+    assert statuses()["failing"] == "ok"
+
+
 if __name__ == "__main__":
     load_product()
     with tempfile.TemporaryDirectory() as folder:
-        story = {one.__name__: one for one in (sharing, reruns, failover, finish_time, first_slots)}[sys.argv[1]]
+        story = {one.__name__: one for one in (sharing, reruns, failover, finish_time, restored, first_slots)}[
+            sys.argv[1]
+        ]
         story(Teams(Path(folder), [Fault("failover", "", 0, 0)] if story is failover else []))

@@ -13,7 +13,7 @@ import pytest
 from support.tree import ROOT
 
 
-@pytest.mark.parametrize("story", ["sharing", "reruns", "failover", "finish_time", "first_slots"])
+@pytest.mark.parametrize("story", ["sharing", "reruns", "failover", "finish_time", "restored", "first_slots"])
 def test_teams_manage_their_series(story):
     arguments = [sys.executable, "-m", "promises.managed_series", story]
     variables = os.environ | {"PYTHONPATH": str(ROOT / "tests"), "PYTHONHASHSEED": "0"}

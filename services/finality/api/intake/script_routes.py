@@ -32,11 +32,11 @@ from finality.api.intake.bodies import BODY
 from finality.api.intake.ping_names import Contracts, series_of_ping
 from finality.api.intake.ping_pairing import OpenRuns, Started
 from finality.api.intake.request_to_records import Foreign
-from finality.api.intake.unknown_retries import unknown_runs
 from finality.api.intake.routes import Accepted, body_of
 from finality.api.intake.script_outputs import output_handler
 from finality.api.intake.script_runs import RUN_ID, ScriptReport, record_of, script_key
 from finality.api.intake.spark_ending_events import application_records, ends_application, query_ending
+from finality.api.intake.unknown_retries import unknown_runs
 from finality.core.error_excerpt import end_with_error
 from finality.core.error_line import without_colours
 from finality.core.errors import DependencyError, Rejected

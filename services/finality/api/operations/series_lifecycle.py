@@ -308,6 +308,9 @@ class _Deletion(_Plan):
             one.document.decode(): self.destinations(Subject(self.tenant, "contract", one.name))
             for one in self._removed
         }
+        period = self.registry.current_break(self.tenant, self.name, self.overview.jobs)
+        if period is not None and period.is_deleted:
+            period = saved.interrupted
         deletion = Deletion(
             self.tenant,
             settings if settings.fields or settings.labels else saved.settings,
@@ -315,6 +318,7 @@ class _Deletion(_Plan):
             self.destinations(Subject(self.tenant, "series", self.name)) or saved.destinations,
             self.registry.repeating_pause(self.tenant, self.name) or saved.repeating_pause,
             self.registry.shared_with(self.tenant, self.name) or saved.shared_with,
+            period if period in (saved.interrupted, *self.registry.breaks(self.tenant, self.name)) else None,
         )
         self.backend.notes.put(DELETIONS, ident, deletion)
         self.backend.notes.flush()
@@ -351,13 +355,12 @@ class _UndoneDeletion(_Plan):
         elif names:
             self.result.remarks.append(f"It is not shared with {names}, because only an admin may share it.")
         self._name_closed_misses()
-        if any(one.is_deleted and not one.until for one in self.registry.breaks(tenant, name)):
-            self._steps.append(partial(self.editor.resume, tenant, name))
+        self._steps.append(partial(self.editor.undo_deletion, tenant, name, deletion.interrupted))
         self._steps.append(partial(backend.notes.delete, DELETIONS, series_id(tenant, name)))
 
     def _name_closed_misses(self) -> None:
-        """Warn that the series returns without the misses that only its deletion has ended."""
-        deletions = {one.text for one in self.registry.breaks(self.tenant, self.name) if one.is_deleted}
+        """Say that the series returns with the misses that only its deletion has ended, but without their alert."""
+        deletions = [one.text for one in self.registry.breaks(self.tenant, self.name) if one.is_deleted][-1:]
         closed: list[MissFacts] = []
 
         def ending_of(miss: MissFacts) -> str:
@@ -370,8 +373,8 @@ class _UndoneDeletion(_Plan):
         if closed:
             latest = max(closed, key=lambda miss: miss.at)
             self.result.remarks.append(
-                f"The series had not recovered from the failed or missed run {latest.job}. What the deletion closed "
-                "stays closed, so only a new miss changes its status or alerts; check that the job works on every host."
+                f"The series had not recovered from the failed or missed run {latest.job}, which counts for its "
+                "status again. The alert that the deletion closed stays closed, and the next miss opens a new one."
             )
 
     def _plan_contracts(self, saved: Mapping[str, tuple[str, ...]]) -> None:

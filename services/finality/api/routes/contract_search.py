@@ -100,7 +100,8 @@ def _has(contract: Contract, words: set[str]) -> bool:
     selector = spec.get("selector", {})
     labels = [f"{name}={value}" for name, value in selector.pop("labels", {}).items()]
     about = [contract.tenant, contract.name, spec.get("owner", ""), spec.get("description", "")]
-    text = " ".join(map(str, [*about, *selector.values(), *labels])).casefold()
+    names = [glob.name for glob in (contract.names, contract.series) if glob is not None]
+    text = " ".join(map(str, [*about, *names, *selector.values(), *labels])).casefold()
     return all(word in text for word in words)
 
 

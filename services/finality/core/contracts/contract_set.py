@@ -13,7 +13,7 @@ from typing import NamedTuple
 import msgspec
 
 from finality.core.contracts.contract import Contract, compile_contract
-from finality.core.contracts.glob import is_exact
+from finality.core.contracts.glob import only_name
 
 Place = tuple[str, str]  # tenant and name
 
@@ -64,8 +64,8 @@ def outline_of(document: bytes) -> Outline:
     except msgspec.DecodeError:
         return Outline()
     selector = spec.selector
-    job = selector.job if selector.job and is_exact(selector.job) else ""
-    series = selector.series if selector.series and is_exact(selector.series) else ""
+    job = only_name(selector.job or "")
+    series = only_name(selector.series or "")
     named = job if selector.series is None else series
     has_schedule = bytes(spec.expect) not in (b"", b"null")
     return Outline(job, series, named, spec.owner or "", bool(spec.predicates), has_schedule, spec.ping_id or "")

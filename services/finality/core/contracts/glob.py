@@ -19,14 +19,34 @@ def is_exact(pattern: str) -> bool:
     return _MAGIC.isdisjoint(pattern)
 
 
-class Glob:
-    """A compiled pattern. `literal` counts its literal characters, and `exact` is true if it has no wildcards."""
+def literal_pattern(name: str) -> str:
+    """Return the pattern that matches only this name."""
+    return "".join(f"[{char}]" if char in _MAGIC else char for char in name)
 
-    __slots__ = ("_match", "exact", "literal", "pattern")
+
+def only_name(pattern: str) -> str:
+    """Return the one name that a pattern matches, or "" if it has a wildcard. `[*]` only escapes its character."""
+    if is_exact(pattern):
+        return pattern
+    items = _ITEM.findall(pattern)
+    if any(item in ("*", "?") or len(item) > len("[*]") for item in items):
+        return ""
+    return "".join(item if len(item) == 1 else item[1] for item in items)
+
+
+class Glob:
+    """A compiled pattern. `name` is the only name that it matches, or "" if it has a wildcard.
+
+    `literal` counts its literal characters, and `exact` is true if it has neither wildcards nor escapes. These two rank
+    selectors in the fold. To ask whether a pattern stands for one name, use `name`.
+    """
+
+    __slots__ = ("_match", "exact", "literal", "name", "pattern")
 
     def __init__(self, pattern: str) -> None:
         self.pattern = pattern
         self.exact = is_exact(pattern)
+        self.name = only_name(pattern)
         self.literal = sum(len(item) == 1 and item not in _MAGIC for item in _ITEM.findall(pattern))
         # The expression is kept here, because a site can have more patterns than the cache of `fnmatch` holds.
         self._match = None if self.exact else re.compile(translate(pattern)).match
@@ -49,7 +69,7 @@ class Glob:
         return runs
 
     def example(self) -> str:
-        """Return a short matching name. It may not match if a set in the pattern accepts only unusual characters."""
+        """Return a short matching name. It may not match if a set in the pattern excludes all usual characters."""
         return "".join(_one(item) for item in _ITEM.findall(self.pattern) if item != "*")
 
 
@@ -59,4 +79,4 @@ def _one(item: str) -> str:
         return "x"
     if len(item) == 1:
         return item
-    return next((char for char in _USUAL if fnmatchcase(char, item)), "x")
+    return next((char for char in _USUAL + item if fnmatchcase(char, item)), "x")

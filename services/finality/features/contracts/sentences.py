@@ -11,6 +11,7 @@ from typing import NamedTuple
 from finality.core.contracts.across_runs import baseline_runs
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.document import AgentRules, Alerts, Expect, Selector, Spec
+from finality.core.contracts.glob import only_name
 from finality.core.contracts.phases import accepted_phases
 from finality.core.contracts.quantity import parse_bounds, parse_duration
 from finality.core.plurals import counted
@@ -77,8 +78,8 @@ def _labels(labels: Mapping[str, str]) -> str:
 
 def _selection(selector: Selector) -> str:
     parts = {
-        "of the series": selector.series,
-        "named": selector.job,
+        "of the series": only_name(selector.series or "") or selector.series,
+        "named": only_name(selector.job or "") or selector.job,
         "of the kind": selector.kind,
         "from the source": selector.source,
         "in the instance": selector.instance,

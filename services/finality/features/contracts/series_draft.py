@@ -9,6 +9,7 @@ from typing import Any
 
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.document import Expect
+from finality.core.contracts.glob import literal_pattern
 from finality.core.contracts.quantity import parse_duration
 from finality.core.event import TRIGGER, UNSCHEDULED
 from finality.features.contracts.draft import Draft
@@ -47,11 +48,6 @@ def reports_starts(runs: Sequence[StoredRun]) -> bool:
     """Whether at least half of a series' runs report their start."""
     usual = successful(runs) or runs
     return 2 * sum(map(_is_ending, usual)) <= len(usual)
-
-
-def literal_pattern(name: str) -> str:
-    """Return the selector's pattern that matches only this name."""
-    return re.sub(r"[*?\[]", r"[\g<0>]", name)
 
 
 def guessed_bounds(runs: Sequence[StoredRun]) -> Given:

@@ -59,7 +59,7 @@ def contracts_by_series(contracts: Sequence[Contract], series: Mapping[str, tupl
     """Map each series to its contract. A contract that selects one exact name applies even before the first run."""
     named = {contract.name: contract for contract in contracts}
     patterns = [(contract.series or contract.names, contract) for contract in contracts]
-    exact = {glob.pattern: contract for glob, contract in patterns if glob is not None and glob.exact}
+    exact = {glob.name: contract for glob, contract in patterns if glob is not None and glob.name}
     return exact | {one: named[contract] for one, (contract, _) in series.items() if contract in named}
 
 

@@ -72,7 +72,7 @@ class _SlotsWithoutHistory(SeriesSlots):
     def labelled(self, contract: Contract, event: dict[str, Any], others: SelectorIndex) -> dict[str, Any]:
         """Return the event as it is. An incomplete index has only the labels of old runs."""
         is_per_series = contract.expect is not None and contract.expect.per == "series"
-        is_named = is_per_series or (contract.series is not None and contract.series.exact)
+        is_named = is_per_series or (contract.series is not None and bool(contract.series.name))
         is_renamed = len(self.aliases.names(contract.tenant, event.get("series") or event["name"])) > 1
         uses_labels = contract.compensations or (contract.alerts is not None and contract.alerts.routes)
         if is_named and not (is_renamed or uses_labels):

@@ -120,7 +120,7 @@ def _cases(
         kind, _, value = entry.partition(":")
         yield _Jobs() if kind == "tenant" else _Jobs(**{kind: value}), None, {}
     for contract in contracts:
-        series = contract.series.pattern if contract.series is not None else ""
+        series = (contract.series.name or contract.series.pattern) if contract.series is not None else ""
         yield _Jobs(dict(contract.labels).get("namespace", ""), series, contract.name), contract, {}
     for series, abilities in delivered.series.items():
         yield _Jobs(series=series), None, abilities

@@ -9,7 +9,6 @@ report makes the last slots count as if it had been punctual.
 
 from __future__ import annotations
 
-import re
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Iterable
@@ -20,7 +19,6 @@ from finality.calendar.compiled import is_rolling
 from finality.calendar.days_off import NEVER
 from finality.clock import NS_PER_MS
 from finality.core.contracts.contract import Contract
-from finality.core.contracts.glob import Glob
 from finality.features.schedules.run_facts import MAX_OWNERS, Owner, OwnerNote, StartedRun
 from finality.features.schedules.slot_assignment import Claim, Rank, assign
 from finality.features.schedules.timetable import Placed, Timetable
@@ -36,12 +34,7 @@ def expects_companions(contract: Contract) -> bool:
     pattern = contract.series or contract.names
     if contract.expect is None or contract.expect.per is not None or is_rolling(contract.expect) or pattern is None:
         return False
-    return is_wide(pattern)
-
-
-def is_wide(pattern: Glob) -> bool:
-    """Whether a pattern has a wildcard. A single character in brackets only escapes that character."""
-    return re.search(r"[*?\[]", re.sub(r"\[.]", "", pattern.pattern)) is not None
+    return not pattern.name
 
 
 class Companions(Timetable):

@@ -47,7 +47,7 @@ def latest_runs(jobs: IndexReader, contract: Contract) -> Iterator[StartedRun]:
     """Yield the latest runs of a contract's only series, or else of the contract, if `reports` is not stated."""
     if contract.expect is None or contract.expect.reports is not None:
         return
-    series = contract.series.pattern if contract.series is not None and contract.series.exact else ""
+    series = contract.series.name if contract.series is not None else ""
     for row in jobs.runs(RunQuery(contract.tenant, _MAX_LATEST, series, contract.name, newest_first=True)):
         run = row.run
         if run.outcome and not is_placeholder_key(run.job):

@@ -156,8 +156,8 @@ class SeriesSlots:
         It is expected while one of them is active, and then counts as that series' miss.
         """
         contract = timetable.contract
-        if contract.series is not None and contract.series.exact:
-            return not self._break_over(timetable, slot, contract.series.pattern)
+        if contract.series is not None and contract.series.name:
+            return not self._break_over(timetable, slot, contract.series.name)
         if timetable.series and not self._break_over(timetable, slot, timetable.series):
             return True
         example = Owner(

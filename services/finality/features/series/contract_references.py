@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
@@ -18,7 +17,7 @@ _Tree = dict[str, Any]
 def selects_only(contract: Contract, name: str) -> bool:
     """Whether a contract selects this series by its name, and no other."""
     pattern = contract.series or contract.names
-    return pattern is not None and pattern.pattern == _pattern_for(name)
+    return pattern is not None and bool(name) and pattern.name == name
 
 
 def depends_on(contract: Contract, tenant: str, name: str) -> bool:
@@ -48,7 +47,3 @@ def _tree(contract: Contract) -> _Tree:
 def _references(tree: _Tree, own_tenant: str, tenant: str, name: str) -> list[_Tree]:
     entries = [entry for field in ("after", "followedBy") for entry in tree["spec"].get(field) or ()]
     return [entry for entry in entries if (entry.get("tenant") or own_tenant, entry["series"]) == (tenant, name)]
-
-
-def _pattern_for(name: str) -> str:
-    return re.sub(r"[*?[]", r"[\g<0>]", name)

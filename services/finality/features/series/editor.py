@@ -228,6 +228,25 @@ class Editor:
         """Retire a series, and hide it until it runs again."""
         self._set_break(tenant, name, self._break("retired", is_deleted=True))
 
+    def undo_deletion(self, tenant: str, name: str, interrupted: Break | None) -> None:
+        """Let the misses stand that the last deletion has ended, and resume the pause or retirement that it ended."""
+        periods = self._registry.breaks(tenant, name)
+        deletion = next((one for one in reversed(periods) if one.is_deleted), None)
+        if deletion is None or deletion.is_undone:
+            return
+        returned = self._jobs.ask(first_runs_after, [(tenant, name, deletion.since)])
+        undone = replace(deletion, until=deletion.until or min([self._now_ms, *returned.values()]), is_undone=True)
+        resumed = None
+        if interrupted is not None and interrupted.outlasts(self._now_ms) and deletion is periods[-1]:
+            has_ended = interrupted.kind == "retired" and bool(returned)
+            resumed = None if has_ended else replace(interrupted, since=self._now_ms)
+
+        def change(breaks: Breaks, is_first: bool) -> Breaks:
+            own = [undone if one.is_deleted and one.since == undone.since else one for one in breaks.periods]
+            return replace(breaks, periods=tuple([*own, resumed] if resumed and is_first else own)[-_MAX_BREAKS:])
+
+        self._change_breaks(tenant, name, change, _state(deletion), _state(resumed))
+
     def resume(self, tenant: str, name: str) -> None:
         """End a pause or a retirement, if there is one."""
         self._set_break(tenant, name, None)

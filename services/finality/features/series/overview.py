@@ -335,4 +335,4 @@ class Overview:
 def named_series(contract: Contract) -> str:
     """The one series that a contract selects, or "" if its selector can match several."""
     pattern = contract.series or contract.names
-    return pattern.pattern if pattern is not None and pattern.exact else ""
+    return pattern.name if pattern is not None else ""

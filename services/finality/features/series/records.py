@@ -29,6 +29,7 @@ class Break(msgspec.Struct, frozen=True, omit_defaults=True):
     """A period in which no runs are expected. `until` is 0 while a retirement or a repeating pause lasts.
 
     - `renamed_to`, `is_deleted`: why the series was retired, if a deletion or a rename of release 1.2 did it.
+    - `is_undone`: the deletion was undone, so it no longer covers the misses from before it.
     - `labels`: those of the members that are retired, if the others are not.
     - `every`, `zone`, `lasts`: when each window of a repeating pause starts, and its length in ms.
     """
@@ -40,6 +41,7 @@ class Break(msgspec.Struct, frozen=True, omit_defaults=True):
     reason: str
     renamed_to: str = ""
     is_deleted: bool = False
+    is_undone: bool = False
     labels: dict[str, str] = {}
     every: str = ""
     zone: str = ""
@@ -91,7 +93,10 @@ class Share(msgspec.Struct, frozen=True):
 
 
 class Deletion(msgspec.Struct, frozen=True):
-    """What the deletion of a series has removed. `contracts` has the destinations of each contract document."""
+    """What the deletion of a series has removed. `contracts` has the destinations of each contract document.
+
+    `interrupted` is the pause or retirement that the deletion has ended.
+    """
 
     tenant: str
     settings: Settings
@@ -99,6 +104,7 @@ class Deletion(msgspec.Struct, frozen=True):
     destinations: tuple[str, ...] = ()
     repeating_pause: Break | None = None
     shared_with: tuple[str, ...] = ()
+    interrupted: Break | None = None
 
 
 class Excuse(msgspec.Struct, frozen=True):

@@ -205,6 +205,8 @@ class Registry:
             if began <= pause.since and window_at(pause, began):
                 return pause.text
         for period in reversed([*(one for one in found.members if one.applies_to(labels or {})), *found.periods]):
+            if period.is_undone and missed < period.since:
+                continue
             if is_slot and period.outlasts(began):
                 return period.text
             if period.kind == "retired" and began <= period.since and period.outlasts(missed):

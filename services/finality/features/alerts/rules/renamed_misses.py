@@ -54,7 +54,7 @@ class RenamedMisses:
         registry = self._alerting.registry
         records = BREAKS.all(registry.notes, registry.now_ns()).values()
         periods = [one for record in records for one in (*record.periods, *record.repeating, *record.members)]
-        reasons = {one.text for one in periods if not one.renamed_to}
+        reasons = {one.text for one in periods if not (one.renamed_to or one.is_undone)}
         for miss in list(outbox.misses.all.values()):
             success = (
                 self._jobs.job(miss.recovered_by) if miss.end_reason == "recovered" and miss.recovered_by else None

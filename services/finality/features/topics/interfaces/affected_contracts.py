@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from finality.core.contracts.contract import Contract
+from finality.core.contracts.glob import only_name
 from finality.features.topics.interfaces.compatibility_rules import BREAK, UNCHECKED
 from finality.features.topics.interfaces.impact import FieldProblem
 from finality.features.topics.interfaces.mapping_reads import layers_of
@@ -73,7 +74,9 @@ def affected_contracts(
 def _selected_value(spec: dict[str, Any], finding: FieldProblem) -> Any:
     selector = spec.get("selector") or {}
     wanted = {f"labels.{name}": value for name, value in (selector.get("labels") or {}).items()}
-    return (wanted | {"name": selector.get("job"), "series": selector.get("series")}).get(finding.field)
+    patterns = {"name": selector.get("job"), "series": selector.get("series")}
+    names = {field: only_name(pattern or "") or pattern for field, pattern in patterns.items()}
+    return (wanted | names).get(finding.field)
 
 
 def _needs(spec: dict[str, Any]) -> Iterator[tuple[str, Iterable[str]]]:

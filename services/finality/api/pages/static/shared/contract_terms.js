@@ -8,9 +8,15 @@ const MISSED = 3 // runs
 
 const listed = (pairs) => Object.entries(pairs).map(([name, value], at) => [at ? ', ' : '', element('code', {}, users(name)), ' ', users(value)])
 
+const ESCAPE = /\[([*?[])]/g
+
+/** The one name that a pattern matches, or the pattern itself if it has a wildcard. */
+const shownPattern = (pattern) => (/[*?[]/.test(pattern.replace(ESCAPE, '')) ? pattern : pattern.replace(ESCAPE, '$1'))
+
 /** The selector's members and labels as one list. */
 export function selects({ labels, ...rest } = {}) {
-  const all = { ...rest, ...labels }
+  const names = ['job', 'series'].filter((member) => rest[member]).map((member) => [member, shownPattern(rest[member])])
+  const all = { ...rest, ...Object.fromEntries(names), ...labels }
   return Object.keys(all).length ? listed(all) : 'Every run'
 }
 

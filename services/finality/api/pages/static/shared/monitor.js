@@ -5,7 +5,6 @@ import { ask, contractPath, Refused } from './api.js'
 import { checkAudience, warnFirst } from './audience.js'
 import { element, notice, section, users } from './elements.js'
 import { NONE, optionalRules } from './monitor_rules.js'
-import { splitList } from './profile.js'
 import { badge } from './states.js'
 import { termList } from './terms.js'
 import { count, minute, time } from './words.js'
@@ -21,6 +20,7 @@ const post = (operation, body) => ask(`/monitors/${operation}`, { method: 'POST'
 const propose = (body) => post('propose', body).catch((error) => (error instanceof Refused ? error : Promise.reject(error)))
 const apply = (body) => post('apply', { ...body, wait: 0 })
 const problem = (error) => element('p', { class: 'notice' }, users(error.detail || error.message))
+const namesIn = (text) => text.split('\n').map((line) => line.trim()).filter(Boolean) // A name can contain commas.
 const destinationsIn = (text) => text.split(/[\s,]+/).filter(Boolean)
 const fill = (place, ...parts) => place.replaceChildren(...element('div', {}, parts).childNodes)
 
@@ -106,7 +106,7 @@ function monitorOne({ split_by: split, ...subject }, done, isUpdate = false) {
       field('grace', 'Grace for a late start', 'input', { ...LINE, maxlength: 32, placeholder: 'such as 5m' }),
       field('deadline', 'Deadline', 'input', { ...LINE, maxlength: 32, placeholder: 'such as 2h' })),
     element('div', { class: 'terms pair' },
-      field('after', 'Runs after these series, separated by commas', 'input', { ...LINE, maxlength: 4200, placeholder: 'none' }),
+      field('after', 'Runs after these series, one on each line', 'textarea', { ...LINE, rows: 2, maxlength: 4200, placeholder: 'none' }),
       field('after_within', 'Which succeeded within', 'input', { ...LINE, maxlength: 32, placeholder: 'such as 1d' })),
     rules.element, destinationField(hint), preview)
   const input = (name) => fields.querySelector(`[name=${name}]`)
@@ -120,8 +120,8 @@ function monitorOne({ split_by: split, ...subject }, done, isUpdate = false) {
     const values = {
       cron: orNone('cron', input('cron').value.split(';').map((line) => line.trim()).join('\n')), zone: input('zone').value, grace: input('grace').value,
       deadline: orNone('deadline', input('deadline').value), notify: destinationsIn(input('notify').value),
-      every: input('every').value.trim() || (first?.interval ? NONE : ''), after: splitList(input('after').value),
-      after_within: splitList(input('after').value).length ? input('after_within').value : '',
+      every: input('every').value.trim() || (first?.interval ? NONE : ''), after: namesIn(input('after').value),
+      after_within: namesIn(input('after').value).length ? input('after_within').value : '',
     }
     const isSent = (name) => edited.has(name) || (name === 'zone' && edited.has('cron') && !isUpdate)
     return { ...subject, update: isUpdate, ...Object.fromEntries(Object.entries(values).filter(([name]) => isSent(name))), ...rules.values() }
@@ -133,7 +133,7 @@ function monitorOne({ split_by: split, ...subject }, done, isUpdate = false) {
     shown = null
     if (found instanceof Refused) return fill(preview, problem(found))
     const values = { cron: found.cron.trim().replaceAll('\n', '; '), zone: found.zone, grace: found.grace, deadline: found.deadline, notify: found.notify.join(', '),
-      every: found.interval, after: found.after.join(', '), after_within: found.after_within }
+      every: found.interval, after: found.after.join('\n'), after_within: found.after_within }
     for (const [name, value] of Object.entries(values)) if (!edited.has(name)) input(name).value = value
     input('cron').placeholder = found.schedule && !found.cron && !found.interval ? found.schedule : 'such as 0 3 * * *'
     rules.show(found)
