@@ -190,8 +190,8 @@ def restored(teams):
     """A series that is deleted and restored has the status that it had."""
 
     def statuses():
-        rows = teams.request("acme", "series")["series"] + teams.request("acme", "series?status=retired")["series"]
-        return {row["name"]: row["status"] for row in rows}
+        rows = teams.request("acme", "series")["series"] + teams.request("acme", "series?retired=true")["series"]
+        return {row["name"]: next(filter(row.get, ("paused", "retired")), row["status"]) for row in rows}
 
     names = ("failing", "late", "ok", "paused", "retired")
     for name in names:

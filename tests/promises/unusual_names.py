@@ -50,10 +50,12 @@ def missed_slots_are_noticed(teams):
         body = {"tenant": "acme", "name": name, "cron": CRON, "grace": "1m", "wait": 0}
         teams.request("acme", "monitors/apply", body)
         teams.site.wait(5)
+    assert NEVER_RAN in json.dumps(teams.request("acme", "series"))
     teams.command("series", "pause", PAUSED, "--for", "1d")
     run_at_next_slot(teams, *LOOKALIKES)
     missed = sorted((*known, NEVER_RAN))
-    assert statuses(teams) == dict.fromkeys(missed, "late") | dict.fromkeys(LOOKALIKES, "ok") | {PAUSED: "paused"}
+    wanted = dict.fromkeys(missed, "late") | dict.fromkeys((*LOOKALIKES, PAUSED), "ok")
+    assert statuses(teams) == wanted, statuses(teams)
     assert teams.sent("operations") == []
     assert take_messages(teams) == [("opened", name) for name in missed]
     run_at_next_slot(teams, *missed)

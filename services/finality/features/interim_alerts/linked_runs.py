@@ -9,7 +9,7 @@ from finality.core.event import CONTINUES
 from finality.core.log.read_entries import CertifiedEntry
 from finality.index.run_merging import decode_run
 from finality.index.runs import StoredRun
-from finality.index.successors import links_of
+from finality.index.successors import links_of_run
 
 _MAX_LINKS = 200_000  # A link is needed only until the miss that it names has settled.
 _LABEL = f'"{CONTINUES}"'.encode()
@@ -36,7 +36,7 @@ class LinkedRuns:
         if _LABEL not in certified.entry:
             return
         run = decode_run(certified.entry)
-        links = _links(run)
+        links = links_of_run(run)
         self._linked.update(dict.fromkeys((run.job, *links) if links else ()))
         while len(self._linked) > _MAX_LINKS:
             self._linked.popitem(last=False)
@@ -44,7 +44,7 @@ class LinkedRuns:
     def hold(self, miss: FoundMiss) -> None:
         """Keep a miss until `release` can decide about it."""
         known = self._held.get(miss.run.job)
-        if not _links(miss.run) and (known is None or known.certified.number < miss.certified.number):
+        if not links_of_run(miss.run) and (known is None or known.certified.number < miss.certified.number):
             self._held[miss.run.job] = miss
 
     def release(self, read_since_ns: int) -> list[FoundMiss]:
@@ -53,7 +53,3 @@ class LinkedRuns:
         self._held = {miss.run.job: miss for miss in unlinked if miss.settling_since_ns <= read_since_ns}
         ready = [miss for miss in unlinked if miss.settling_since_ns > read_since_ns]
         return sorted(ready, key=lambda miss: miss.run.time_ns)
-
-
-def _links(run: StoredRun) -> tuple[str, ...]:
-    return links_of(run.job, run.parent, run.name, run.labels)
