@@ -69,7 +69,9 @@ RUNS = {
         "RRFRS",
     ),
     "overtakes one that hangs": (
-        first_call("FAILED") + by_hand(1, "CANCELLED", rows=0, took_ns=2 * HOUR) + by_hand(2, "SUCCEEDED"),
+        first_call("FAILED")
+        + by_hand(1, "CANCELLED", rows=0, took_ns=5 * MINUTE)
+        + one_try(BEGIN + HOUR + 2 * MINUTE, "SUCCEEDED", is_retry=True),
         "SATISFIED",
         "RRFCS",
     ),
