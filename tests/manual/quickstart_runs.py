@@ -21,6 +21,7 @@ from finality.core.event import Event
 from finality.features.actions.known_actions import ACTIONS, LOADED, KnownAction, KnownActions
 from finality.features.actions.request_history import ORDER, Done
 from finality.features.alerts.alert_state import ALERT, StoredAlert
+from finality.features.alerts.outbox.conditions import add_job
 from finality.features.alerts.problem import Problem
 from finality.features.contracts.apply import Applied
 from finality.runtime.telemetry.http_endpoints import Address
@@ -72,5 +73,5 @@ def _add_notes(gate: GateCase, case: ApiCase, job: str, failed_ms: int) -> None:
             gate.gate.put_note(ORDER, entry["id"], msgspec.to_builtins(done))
         elif entry.get("outcome") == "VIOLATED":
             alert = StoredAlert("default", "nightly", "VIOLATED")
-            alert.add(Problem("VIOLATED", "default", "nightly", job, {}, {}, gate.now), failed_ms, 1)
+            add_job(alert, Problem("VIOLATED", "default", "nightly", job, {}, {}, gate.now), failed_ms, 1)
             gate.gate.put_note(ALERT, "nightly", msgspec.to_builtins(alert))

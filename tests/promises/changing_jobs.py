@@ -96,7 +96,8 @@ def rename(teams):
     before = audit_trail(teams)
     dry_run = json.dumps(body | {"dry_run": True}).encode()
     status, refusal = teams.site.request("POST", "/api/v1/series/rename", tokens["operator"], dry_run)[:2]
-    assert (status, b"beta would see the runs of both series" in refusal) == (403, True)
+    assert status == 403
+    assert b"beta would see the runs of both series" in refusal
     planned = teams.request("acme", "series/rename", body | {"dry_run": True})
     assert "audit" not in str(planned), "another tenant's contract is not revealed"
     assert audit_trail(teams) == before

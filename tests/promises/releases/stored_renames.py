@@ -35,7 +35,8 @@ def after_upgrade(site):
 
     undo = ("series", "rename", "load", "import", "--undo")
     code, error = site.site.command(*undo)
-    assert (code, "apply that contract with the name 'load' first" in error) == (2, True), error
+    assert code == 2, error
+    assert "apply that contract with the name 'load' first" in error, error
     site.apply("acme", "load", **_NEEDS_ROWS)
     site.command(*undo)
     site.site.wait(10)

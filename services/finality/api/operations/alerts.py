@@ -18,7 +18,7 @@ from finality.api.documents.alerts import UncheckedRun
 from finality.api.http.timestamps import time_of_ms
 from finality.api.operations.caller import Caller, implements, requires
 from finality.api.operations.jobs import find_run
-from finality.core.contracts.glob import Glob
+from finality.core.contracts.glob import Glob, literal_pattern
 from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import DependencyError, Forbidden, NotFound, UsageError
 from finality.features.alerts.acknowledgements import ACKNOWLEDGEMENTS, Acknowledgement
@@ -27,7 +27,7 @@ from finality.features.alerts.checkpoints import position_of
 from finality.features.alerts.explain_notifications import JobNotifications, notifications_of
 from finality.features.alerts.listing import Listed, alert_row
 from finality.features.alerts.outbox.miss_records import CLOSINGS, MISSES
-from finality.features.alerts.request_validation import check_silence, closing_of, exactly
+from finality.features.alerts.request_validation import check_silence, closing_of
 from finality.features.alerts.silence_advice import pause_advice
 from finality.features.alerts.silences import SILENCES, Silence
 from finality.features.alerts.try_receivers import Tried, try_receivers
@@ -144,11 +144,14 @@ def create_silence(caller: Caller, backend: Backend, silence: Silence) -> Stored
     if silence.alert:
         alert = open_alert(caller, backend, silence.alert).alert
         silence = replace(
-            silence, tenant=exactly(alert.tenant), contract=exactly(alert.contract) or "*", series=alert.series
+            silence,
+            tenant=literal_pattern(alert.tenant),
+            contract=literal_pattern(alert.contract) or "*",
+            series=alert.series,
         )
-    elif own is not None and silence.tenant not in map(exactly, own):
+    elif own is not None and silence.tenant not in map(literal_pattern, own):
         is_implied = silence.tenant == "*" and len(own) == 1
-        silence = replace(silence, tenant=exactly(caller.tenant("" if is_implied else silence.tenant)))
+        silence = replace(silence, tenant=literal_pattern(caller.tenant("" if is_implied else silence.tenant)))
     silence = replace(silence, owner=silence.owner or caller.responsible("")[:_MAX_OWNER], reason=scrub(silence.reason))
     check_silence(silence, backend.now_ms())
     ident = token_hex(4)
@@ -184,7 +187,9 @@ def remove_silence(caller: Caller, backend: Backend, silence: str) -> None:
     stored = backend.notes.listing.silences.get(silence)
     if stored is None or not _visible_tenants(caller, stored):
         raise NotFound(f"silence {silence[:40]!r} does not exist; run 'finality alerts silences' to list them")
-    if caller.tenants is not None and not (Glob(stored.tenant).exact or stored.tenant in map(exactly, caller.tenants)):
+    if caller.tenants is not None and not (
+        Glob(stored.tenant).exact or stored.tenant in map(literal_pattern, caller.tenants)
+    ):
         raise Forbidden("this silence can cover other tenants; ask an operator of all tenants")
     backend.notes.delete(SILENCES, silence)
 

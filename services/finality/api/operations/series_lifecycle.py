@@ -23,10 +23,10 @@ from finality.api.operations.series import (
     series_tenant,
 )
 from finality.core.contracts.contract import Contract, compile_contract
+from finality.core.contracts.glob import literal_pattern
 from finality.core.errors import Forbidden, NotFound, UsageError
 from finality.core.event import MAX_SERIES
 from finality.core.series_aliases import RENAMES, Rename
-from finality.features.alerts.request_validation import exactly
 from finality.features.alerts.silences import SILENCES, Silence
 from finality.features.kubernetes.owners import owners_in
 from finality.features.series.contract_references import depends_on, selects_only
@@ -171,7 +171,7 @@ class _Plan:
         names = self.registry.aliases.names(self.tenant, name)
         is_unique = self.caller.tenants is None and self.overview.tenants_of(name) == {self.tenant}
         return [
-            (ident, silence, is_unique or silence.tenant == exactly(self.tenant))
+            (ident, silence, is_unique or silence.tenant == literal_pattern(self.tenant))
             for ident, silence in sorted(SILENCES.all(self.registry.notes, self.registry.now_ns()).items())
             if silence.series in names and not silence.alert and silence.covers_tenant(self.tenant)
         ]

@@ -20,10 +20,10 @@ from finality.api.http.error_responses import may_answer
 from finality.api.http.options_method import with_options
 from finality.api.operations import alerts as operations
 from finality.api.routes.jobs import Word
+from finality.core.contracts.glob import literal_pattern
 from finality.core.errors import UsageError
 from finality.features.alerts.ended_alerts import MAX_ENDED
 from finality.features.alerts.listing import Listing, silence_row
-from finality.features.alerts.request_validation import exactly
 from finality.features.alerts.silences import Silence
 
 _MS_PER_MINUTE = 60_000
@@ -135,8 +135,8 @@ def _silence(asked: SilenceAsked, now_ms: int) -> Silence:
     if not (asked.contract or asked.series or asked.alert or asked.series_owner or asked.labels):
         raise UsageError("a silence needs a contract or a series, an owner, a label, or the ID of an alert")
     return Silence(
-        tenant=exactly(asked.tenant),
-        contract=exactly(asked.contract) or "*",
+        tenant=literal_pattern(asked.tenant),
+        contract=literal_pattern(asked.contract) or "*",
         reason=asked.reason,
         owner="",
         begins=now_ms,

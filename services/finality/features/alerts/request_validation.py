@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-
 from finality.core.contracts.descriptive_fields import MAX_OWNER
 from finality.core.errors import UsageError
 from finality.core.event import MAX_SERIES
@@ -27,13 +25,6 @@ def closing_of(row: Listed, comment: str) -> Closing:
     if len(comment) > _LONGEST or not comment.isprintable():
         raise UsageError(f"the comment must have at most {_LONGEST} printable characters")
     return Closing(row.alert.tenant, row.alert.opened, comment)
-
-
-def exactly(name: str) -> str:
-    """Escape a name as a glob pattern that matches only itself, so that a name such as `*` cannot reach other
-    tenants.
-    """
-    return re.sub(r"[*?[]", r"[\g<0>]", name)
 
 
 def check_silence(silence: Silence, now_ms: int) -> None:

@@ -38,7 +38,9 @@ def test_an_open_run_is_certified_under_the_current_name():
     part.event("RUNNING", name="load")
     rename(part, "load", "import")
     outcome = part.event("FAILED")[-1]
-    assert (outcome["name"], outcome["reported_as"], outcome["contract"][0]) == ("import", "load", "c")
+    assert outcome["name"] == "import"
+    assert outcome["reported_as"] == "load"
+    assert outcome["contract"][0] == "c"
 
 
 def test_the_contract_of_the_latest_name_wins_unless_it_is_only_a_pattern():

@@ -58,7 +58,7 @@ class LateFailures:
         """Whether a contract names the run's series. It does not select a run that reports only a name."""
         selected = (one.series for one in self._applied() if one.tenant == run.tenant)
         names = self._jobs.aliases().names(run.tenant, run.group)
-        return any(series is not None and series.exact and series.pattern in names for series in selected)
+        return any(series is not None and series.name in names for series in selected)
 
 
 def _is_known(run: StoredRun, earlier: list[StoredRun]) -> bool:

@@ -55,7 +55,7 @@ def _series_of(slot: NotJudged) -> str:
     series: str = slot.event.get("series", "")
     glob = slot.contract.series
     is_example = series != slot.known_series and series == example_series(slot.contract)
-    return glob.pattern if is_example and glob is not None and not glob.exact else series
+    return glob.pattern if is_example and glob is not None and not glob.name else series
 
 
 def withdraw_settled(notes: Notes, alerting: Alerting) -> None:
