@@ -110,7 +110,7 @@ def missed_values(browser: Browser, base: str) -> list[str]:
     user.sees(".notice", "may have been renamed: the new series sync-v2")
     user.look_in_all_views("renamed")
     user.follow("Details", "#alerts")
-    user.sees(".notice", "the new series sync-v2")
+    expect(page.locator(".notice", has_text="the new series sync-v2")).to_be_visible()
     _report_late_run(user)
     return user.wrong
 

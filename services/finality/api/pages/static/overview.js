@@ -228,7 +228,10 @@ function draw(data) {
   if (!hasSeries && !others.length && !list.catching_up && !trouble) {
     return [deletionOffer(data), healthNotice(data), rejectionNotice(data.summary), awaitedPart(data), welcome(data), sharedPart(data)]
   }
-  return [head(data), notices, receiverNotice(data.summary), incidentPart(data), approvalPart(data), riskPart(data.risks), hasSeries ? [toolbar(data), seriesPart(data)] : null, awaitedPart(data), alertPart(data), sharedPart(data), otherPart(data)]
+  // On a phone, this notice would push what is failing now off the first screen.
+  const unheard = receiverNotice(data.summary)
+  const hasAlerts = data.alerts.length > 0
+  return [head(data), notices, hasAlerts ? null : unheard, incidentPart(data), approvalPart(data), riskPart(data.risks), hasSeries ? [toolbar(data), seriesPart(data)] : null, hasAlerts ? unheard : null, awaitedPart(data), alertPart(data), sharedPart(data), otherPart(data)]
 }
 
 async function load() {
