@@ -16,11 +16,13 @@ import pytest
 from finality.client import job
 from finality.core.error_line import error_line
 from finality.core.errors import UsageError
-from finality.core.event import encode_event
+from finality.core.event import BY_START, encode_event
+from finality.core.records import EVENT
 from finality.features.scripts import spool
 from finality.features.scripts.arguments import Arguments, parse, seconds
 from finality.features.scripts.delivery import Delivery
 from support.api.intake_case import IntakeCase
+from support.histories.small_partition import Partition
 from support.records.folded import folded
 from support.terminal import Terminal
 from support.waiting import until
@@ -425,7 +427,7 @@ def test_an_invalid_label_is_explained_before_the_command_runs(case, labels):
 
 def test_a_retry_is_the_next_attempt_of_the_named_run(case):
     assert run("true", "--retry", "7f3c").returncode == 0
-    assert {(event.job.rpartition("@")[2], event.attempt) for event in case.events} == {("7f3c", 2)}
+    assert {(event.job.rpartition("@")[2], *event.conditions) for event in case.events} == {("7f3c", BY_START)}
     assert [event.labels for event in case.events if "host" in event.labels] == [], "The run keeps its first host."
 
 
@@ -460,7 +462,8 @@ def test_the_last_try_fails_the_run_and_has_its_own_timeout(case):
 
 def test_the_tries_of_a_rerun_follow_each_other_before_the_index_has_them(case):
     assert run("exit 3", "--retry=7", "--attempts=3", "--retry-delay=0").returncode == 3
-    assert endings(case) == [(2, "RETRYING"), (3, "RETRYING"), (4, "FAILED")]
+    assert endings(case) == [(0, "RETRYING"), (0, "RETRYING"), (0, "FAILED")], "Only the fold numbers them."
+    assert [(one.attempts, one.phase) for one in folded(case.events[::-1]).values()] == [(3, "FAILED")]
 
 
 @pytest.mark.parametrize("script", ["exit 1", "sleep 60"])
@@ -496,5 +499,10 @@ def test_a_terminal_gets_the_rerun_line_which_even_an_outer_wrapper_does_not_sen
     assert shlex.split(line) == [*inner[:8], "--retry", job.partition("@")[2], *inner[8:]]
     (tmp_path / "fixed").touch()
     subprocess.run(shlex.split(line), cwd=tmp_path, check=True, timeout=60)
-    assert [event.attempt for event in case.events if (event.job, event.phase) == (job, "SUCCEEDED")] == [2]
+    part = Partition()
+    for event in case.events:
+        part.record(EVENT, encode_event(event))
+    last = [entry for entry in part.entries if entry.get("job") == job][-1]
+    assert last["attempts"] == 2
+    assert last["outcome"] == "SATISFIED"
     assert not any(b"hunter2" in encode_event(event) for event in case.events)
