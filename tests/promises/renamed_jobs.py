@@ -266,6 +266,24 @@ def lost_note_is_written_again(teams):
     assert statuses(teams) == {"import": "ok"}
 
 
+def rename_survives_a_forced_failover(teams):
+    teams.apply("acme", "load", targetState=AT_LEAST_ONE_ROW)
+    run(teams, "load", metrics={"rows": "5"})
+    rename(teams, "load", "import")
+    teams.site.wait(400)  # The saved state now has the rename.
+    teams.site.begin_fault(loss := Fault("failover", "", 0, 0))
+    teams.site.end_fault(loss)
+    teams.site.wait(240)
+    teams.site.run(teams.day.command("site", "failover", "--to", "dr", "--fenced", "powered off"))
+    teams.site.use_standby()
+    teams.site.wait(120)
+    assert teams.outcome(run(teams, "import", metrics={"rows": "0"})) == "VIOLATED"
+    assert statuses(teams) == {"import": "failing"}
+    rename(teams, "load", "import", "--undo")
+    teams.site.wait(120)
+    assert statuses(teams) == {"load": "ok", "import": "failing"}
+
+
 def failing_job_is_monitored(teams):
     run(teams, "load", "FAILED")
     teams.command("series", "monitor", "load", "--tenant", "acme", "--yes")
@@ -361,6 +379,7 @@ STORIES = {
         follow_up_survives_an_undo,
         ping_pairs_across_a_rename_and_an_edit,
         lost_note_is_written_again,
+        rename_survives_a_forced_failover,
         failing_job_is_monitored,
         renamed_job_is_monitored,
         deletion_is_undone,
@@ -372,4 +391,5 @@ if __name__ == "__main__":
     load_product()
     analyse_routes_lazily()
     with tempfile.TemporaryDirectory() as folder:
-        STORIES[sys.argv[1]](Teams(Path(folder), [], Setup(index_url="".join(sys.argv[2:]))))
+        faults = [Fault("failover", "", 0, 0)] if sys.argv[1].endswith("failover") else []
+        STORIES[sys.argv[1]](Teams(Path(folder), faults, Setup(index_url="".join(sys.argv[2:]))))

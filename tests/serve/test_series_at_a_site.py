@@ -85,3 +85,17 @@ def test_series_can_be_excused_shared_paused_and_retired_across_restarts(serve, 
         until(lambda: team.statuses() == {"load": "ok"}, team.statuses)
         team.run("acme", "other", "SUCCEEDED", "SATISFIED")
         assert "other" in team.statuses()
+
+
+def test_a_rename_survives_a_restart_and_verifies(serve, stack1, tmp_path):
+    config = write_config(tmp_path, stack1)
+    team = Team(serve(config), config)
+    team.apply("acme", "load", targetState={"metrics": {"rows": "> 0"}})
+    team.run("acme", "load", "SUCCEEDED", "UNPROVEN")
+    team.command("series", "rename", "load", "import", "--tenant", "acme")
+    team.run("acme", "load", "SUCCEEDED", "UNPROVEN")
+    serve.kill_all()
+    team.served = serve(config)
+    team.run("acme", "import", "SUCCEEDED", "UNPROVEN")
+    until(lambda: team.statuses() == {"import": "failing"}, team.statuses)
+    team.command("verify")
