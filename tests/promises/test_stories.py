@@ -27,7 +27,8 @@ def test_shrinking_keeps_only_necessary_steps_and_choices():
     def fails(story):
         """A failure of a run under an objective is later excused."""
         for at, step in enumerate(story.steps):
-            is_needed = step.options.get("ending") == "failed" and story.designs[step.contract].objective
+            has_failed = step.name == "run" and step.options.get("ending") == "failed"
+            is_needed = has_failed and story.designs[step.contract].objective
             if is_needed and Step("excuse", step.contract) in story.steps[at:]:
                 return True
         return False
