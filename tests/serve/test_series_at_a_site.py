@@ -90,6 +90,7 @@ def test_series_can_be_excused_shared_paused_and_retired_across_restarts(serve, 
 def test_a_rename_survives_a_restart_and_verifies(serve, stack1, tmp_path):
     config = write_config(tmp_path, stack1)
     team = Team(serve(config), config)
+    team.served.logs("alerts_begin")
     team.apply("acme", "load", targetState={"metrics": {"rows": "> 0"}})
     team.run("acme", "load", "SUCCEEDED", "UNPROVEN")
     team.command("series", "rename", "load", "import", "--tenant", "acme")

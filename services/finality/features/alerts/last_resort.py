@@ -32,10 +32,10 @@ def system_recipients(receivers: _Receivers) -> dict[str, str]:
 def who_is_not_told(receivers: _Receivers) -> str:
     """Return a warning if a miss or a system alert has no last resort, or else ""."""
     if not receivers:
-        return f"nobody would be told of a miss or of Finality's own failure; {_ADVICE}"
+        return f"nobody would be told of a failed job or of Finality's own failure; {_ADVICE}"
     has_channel = any(first_channel(receivers, tenant)[1] for row in receivers.values() for tenant in row.allow)
     has_receiver = any(_takes_every_miss(row) for row in receivers.values())
-    lacking = ["a miss that matches no receiver and has no destination"] * (not has_channel and not has_receiver)
+    lacking = ["a failed job that matches no receiver and has no destination"] * (not has_channel and not has_receiver)
     lacking += ["Finality's own failure"] * (not system_recipients(receivers))
     return f"nobody would be told of {', or of '.join(lacking)}; {_ADVICE}, without filters" if lacking else ""
 
