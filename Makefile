@@ -8,7 +8,7 @@ READY := $(STAMP) $(FAST)
 QUIETLY_INSTALL := install --quiet --disable-pip-version-check
 INSTALL := $(BIN)/pip $(QUIETLY_INSTALL)
 LOCKED := --require-hashes -r
-RARELY_IMPORTED := site-packages/(faker|mypyc?|pip|setuptools|pygments/lexers|holidays/countries)/
+RARELY_IMPORTED := site-packages/(bazel-project|faker|mypyc?|pip|setuptools|pygments/lexers|holidays/countries)/
 # A test that hangs for five minutes ends the run with the stack traces of its threads.
 PYTEST_LIMITS := -o faulthandler_timeout=300 -o faulthandler_exit_on_timeout=true --max-worker-restart=0
 
@@ -21,7 +21,7 @@ define add_accelerator
 	@if command -v cargo >/dev/null; then \
 		echo "building the accelerator (about a minute the first time)"; \
 		CARGO_TARGET_DIR="$(CURDIR)/build/cargo" "$(1)/bin/pip" $(QUIETLY_INSTALL) ./services/finality-fast \
-		|| echo "the accelerator could not be built, so Python does its work; it needs Rust 1.89 or newer"; \
+		|| echo "the accelerator could not be built, so Python does its work; it needs Rust 1.100 or newer"; \
 	fi
 endef
 

@@ -19,5 +19,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
+      - uses: mamba-org/setup-micromamba@v2 # Older producers need an older Python.
+      - run: rustup update stable
       - run: .ci/run

@@ -1,7 +1,7 @@
 # One image for every service: docker run IMAGE run reconciler --site primary
 # `deploy/image/build` puts the packages into packages/ARCH first, so that no layer holds an installer or its settings.
 # It puts the result of native.Dockerfile into native/ARCH.
-ARG BASE=python:3.13-slim-trixie
+ARG BASE=python:3.14-slim-trixie
 
 FROM ${BASE} AS compiled
 ARG ARCH=amd64

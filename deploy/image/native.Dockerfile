@@ -1,6 +1,6 @@
 # The compiled parts of the image, below /native: the accelerator, and libbpf for the node agent.
 # The builder's C library must not be newer than that of the image's base. Debian 12's suits Debian 12 and 13.
-ARG BUILDER=rust:1.95-slim-bookworm
+ARG BUILDER=rust:1.100-slim-bookworm
 
 FROM ${BUILDER}
 RUN ls /usr/lib/*/libbpf.so.1 || { apt-get update && apt-get install --yes --no-install-recommends libbpf1; }

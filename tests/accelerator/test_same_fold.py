@@ -144,7 +144,7 @@ def test_a_damaged_item_never_gives_the_saved_digest(seed):
         changed[at] = damaged(items[at], rng)
         try:
             assert (FastState.restore(replica.genesis, changed, 0).digest() == saved) == (changed == items)
-        except (ValueError, TypeError, LookupError):
+        except ValueError, TypeError, LookupError:
             assert changed != items
 
 

@@ -39,7 +39,7 @@ def family_of(pids: Iterable[int]) -> list[int]:
 def _text_of(file: Path) -> str:
     try:
         return file.read_text()
-    except (FileNotFoundError, ProcessLookupError):  # The thread has ended.
+    except FileNotFoundError, ProcessLookupError:  # The thread has ended.
         return ""
 
 

@@ -29,6 +29,6 @@ def test_all_packages_are_there_for_arm64(tmp_path: Path) -> None:
 
 
 def test_an_unknown_architecture_is_named(tmp_path: Path) -> None:
-    done = subprocess.run([FETCH, "arm", "3.13", tmp_path], check=False, capture_output=True, text=True)
+    done = subprocess.run([FETCH, "arm", "3.14", tmp_path], check=False, capture_output=True, text=True)
     assert done.returncode == 2
     assert done.stderr.startswith("arm: give amd64 or arm64")

@@ -35,7 +35,7 @@ RUN_WHOLE = {
     "recover/TAKEOVER.md": "serve/test_serve_two_sites.py",
 }
 ELSEWHERE = {  # a pattern of the command: the test that runs it, and a text in that test that shows it
-    r"python3 -m venv|pip install '|export PATH": ("serve/test_serve_local.py", "[api,stack]"),
+    r"python3\.14 -m venv|pip install '|export PATH": ("serve/test_serve_local.py", "[api,stack]"),
     r"^pip install": ("manual/test_client_install.py", "reference/CLIENT.md"),
     r"small\.yaml|image/build": ("containers/compose/test_small_setup.py", "operate/DEPLOYMENT.md"),
     r"compose (run|restart) ": ("containers/compose/test_secured.py", "operate/DEPLOYMENT.md"),
@@ -63,7 +63,7 @@ SAMPLE_JOB = "acme/canonical/nightly/training/ranking-0309"
 SERIES_JOBS = ("acme/cron/prod/run/17", "data/cron/prod/run/1")
 FILES = f"""
 ln -s {ROOT}/tests tests; cp {packaged("models.ndjson")} events.ndjson; echo 'r1 a-password' > voters.txt
-python -c 'from backports import zstd; zstd.open("run.ndjson.zst", "wb").write(open("events.ndjson", "rb").read())'
+python -c 'from compression import zstd; zstd.open("run.ndjson.zst", "wb").write(open("events.ndjson", "rb").read())'
 echo '{{"job_id": "a1", "status": "COMPLETED", "ts": 1796075725532}}' > jobs.ndjson
 cp {packaged("contracts/models.yaml")} contract.yaml
 echo '{{"job": "acme/cron/prod/run/17", "series": "billing.export", "phase": "FAILED"}}' > series.ndjson

@@ -40,7 +40,7 @@ def _result(function, arguments):
     limit_cpu_time()
     try:
         return function(*arguments), ""
-    except (Exception, MissingSubstitute):
+    except Exception, MissingSubstitute:
         return None, traceback.format_exc()
 
 

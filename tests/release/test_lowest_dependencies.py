@@ -21,7 +21,6 @@ from support.tree import PACKAGE, ROOT
 TESTS = {
     "apprise": ["features/alerts/test_apprise.py"],
     "aws-msk-iam-sasl-signer-python": ["kafka/test_rotating_logins.py"],
-    "backports-zstd": ["sources/reading/test_payload.py"],
     "cel-expr-python": ["core/contracts/test_contract_cel.py"],
     "confluent-kafka": ["kafka/test_kafka_connection.py", "kafka/test_kafka_errors.py"],
     "cronsim": ["features/schedules/test_schedule_times.py"],

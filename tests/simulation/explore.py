@@ -6,10 +6,9 @@ A model is a function from a state to its moves. A move is (what happens, the st
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
-State = TypeVar("State", bound=Hashable)
-Move = tuple[str, State, str]
+type Move[State] = tuple[str, State, str]
 
 
 class Explored(NamedTuple):
@@ -20,7 +19,9 @@ class Explored(NamedTuple):
     trace: list[str]
 
 
-def explore(first: State, moves: Callable[[State], Iterable[Move[State]]], most: int = 5_000_000) -> Explored:
+def explore[State: Hashable](
+    first: State, moves: Callable[[State], Iterable[Move[State]]], most: int = 5_000_000
+) -> Explored:
     """Visit all states. Fails when there are more than `most`: a bound that cuts silently proves nothing."""
     seen: dict[State, tuple[State | None, str]] = {first: (None, "")}
     now = [first]
@@ -38,7 +39,7 @@ def explore(first: State, moves: Callable[[State], Iterable[Move[State]]], most:
     return Explored(len(seen), "", [])
 
 
-def _way(seen: dict[State, tuple[State | None, str]], state: State) -> list[str]:
+def _way[State: Hashable](seen: dict[State, tuple[State | None, str]], state: State) -> list[str]:
     steps = []
     at: State | None = state
     while at is not None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import TypeVar
 
 import pytest
 
@@ -18,8 +17,6 @@ from finality.lab.simulation.models.votes import ModelStore, ModelVoteStore
 from finality.lab.simulation.scheduler import MS, World
 from support.servers.kafka_conformance import KafkaConformance
 from support.servers.ledger_conformance import LedgerConformance
-
-T = TypeVar("T")
 
 
 class StoreWorld:
@@ -95,7 +92,7 @@ class ClusterWorld:
     def now(self) -> int:
         return self.time.now
 
-    def until(self, condition: Callable[[], T], what: str) -> T:
+    def until[T](self, condition: Callable[[], T], what: str) -> T:
         for _ in range(10_000):
             value = condition()
             if value:

@@ -38,7 +38,7 @@ def running(here: SiteCase, work: Workload) -> tuple[Load, list[Running]]:
         return any(row.tip.index > 20 for row in here.watch.views.values())
 
     until(lambda: here.watch.read() or some(), lambda: f"some entries; {near}", lambda: load.step(len(work.rows) // 2))
-    until(lambda: not any(row.places[1] == 0 for row in map(here.compare, ["log"], [0])), "the copy")
+    until(lambda: not any(row.places[1] == 0 for row in map(here.compare, ["log"], [0], strict=False)), "the copy")
     return load, near
 
 

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
-T = TypeVar("T")
 TIMEOUT_S = 90.0
 LOAD_PAUSE_S = 0.1  # Each step of a load causes some twenty Kafka requests, and 30 steps a second would take a core.
 
 
-def until(
+def until[T](
     condition: Callable[[], T],
     what: str | Callable[[], str],
     meanwhile: Callable[[], object] | None = None,

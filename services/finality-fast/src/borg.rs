@@ -1,7 +1,7 @@
 //! Maps rows of the Google Borg trace in their original format, as `sources/google_borg.py` does.
 
-use crate::event::{rank_of, Event};
-use crate::json::{decimal, is_plain, NO_TIME};
+use crate::event::{Event, rank_of};
+use crate::json::{NO_TIME, decimal, is_plain};
 
 /// The source status, the phase and the reason of each code.
 const CODES: [(&str, &str, &str); 9] = [

@@ -1,7 +1,7 @@
 //! A job's description, as in `core/jobs/describing/description.py`. Here each value has its own order key.
 
-use crate::event::{is_plain_name, Event, Order, MAX_LABELS};
-use crate::json::{compare, Reader, Writer, LIST, NO_TIME};
+use crate::event::{Event, MAX_LABELS, Order, is_plain_name};
+use crate::json::{LIST, NO_TIME, Reader, Writer, compare};
 use std::cmp::Ordering;
 
 pub const NAME: usize = 0;
@@ -38,11 +38,7 @@ pub fn write_order(out: &mut String, order: Order) -> &mut String {
 }
 
 fn compare_values(one: Value, other: Value) -> Option<Ordering> {
-    if one.0 == other.0 {
-        compare(one.1, other.1)
-    } else {
-        Some(one.0.cmp(&other.0))
-    }
+    if one.0 == other.0 { compare(one.1, other.1) } else { Some(one.0.cmp(&other.0)) }
 }
 
 impl<'a> Description<'a> {
@@ -126,7 +122,7 @@ impl<'a> Description<'a> {
                 out.raw(",").text(value.filter(|value| value.0 == order).map_or("", |value| value.1));
             }
             out.raw(",[");
-            for (name, value) in self.labels.iter().filter(|label| label.1 .0 == order) {
+            for (name, value) in self.labels.iter().filter(|label| label.1.0 == order) {
                 out.raw("[").text(name).raw(",").text(value.1).raw("],");
             }
             out.close(']').raw("],");

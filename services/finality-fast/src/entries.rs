@@ -2,7 +2,7 @@
 
 use crate::description::{NAME, PARENT, SERIES, URL};
 use crate::job::Job;
-use crate::json::{Writer, NO_TIME};
+use crate::json::{NO_TIME, Writer};
 use crate::limits::is_history;
 use crate::shape::{Finding, Shape};
 

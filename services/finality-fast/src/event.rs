@@ -1,6 +1,6 @@
 //! Parses and encodes events of the common form, a subset of what `core/event.py` accepts.
 
-use crate::json::{is_plain, Reader, Writer, NO_TIME, OBJECT};
+use crate::json::{NO_TIME, OBJECT, Reader, Writer, is_plain};
 
 pub const MAX_BYTES: usize = 65_536;
 pub const MAX_LABELS: usize = 32;

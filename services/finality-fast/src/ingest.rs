@@ -1,6 +1,6 @@
 //! Maps source records to events, and groups them by input partition, as `workers/ingest/map_batch.py` does.
 
-use crate::event::{first_known, is_link, Event, MAX_BYTES};
+use crate::event::{Event, MAX_BYTES, first_known, is_link};
 use crate::json::NO_TIME;
 use crate::openlineage::Lineage;
 use crate::pending_pack::PendingPack;
@@ -130,7 +130,7 @@ struct Found {
 impl<'py> Batch<'py> {
     /// Maps the records from `number` on, up to the first one that is left to Python.
     fn map(&self, kernel: &Kernel, number: usize, by_root: bool) -> PyResult<Vec<Found>> {
-        let Self(records, mut next_offset, waited_before, stamps, _) = self;
+        let &Self(ref records, mut next_offset, ref waited_before, ref stamps, _) = self;
         let py = records.py();
         let history_header = (HISTORY_HEADER, PyBytes::new(py, b"true")).into_pyobject(py)?;
         let mut found = Vec::new();

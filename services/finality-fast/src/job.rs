@@ -4,9 +4,9 @@
 //! The store keeps each job as the body of its state item. This module reads one, merges an event into it as
 //! `core/jobs/job.py` does, and writes it again.
 
-use crate::description::{read_order, write_order, Description};
-use crate::event::{first_known, has_ended, is_plain_name, rank_of, Event, Order, MAX_METRICS};
-use crate::json::{Reader, Writer, LIST, NO_TIME};
+use crate::description::{Description, read_order, write_order};
+use crate::event::{Event, MAX_METRICS, Order, first_known, has_ended, is_plain_name, rank_of};
+use crate::json::{LIST, NO_TIME, Reader, Writer};
 
 const MAX_ATTEMPTS: usize = 256;
 /// The rare part of an item between the metrics and the slot, if it holds nothing else.
@@ -256,7 +256,7 @@ impl<'a> Job<'a> {
         match self.metrics.binary_search_by_key(&metric.name, |known| known.name) {
             Ok(at) if metric.kind() != self.metrics[at].kind() => return None,
             Ok(at) if metric.order == self.metrics[at].order && metric.origin != self.metrics[at].origin => {
-                return None
+                return None;
             }
             Ok(at) if metric.order > self.metrics[at].order => self.metrics[at] = metric,
             Ok(at) if metric.order == self.metrics[at].order && metric.value != self.metrics[at].value => return None,
@@ -301,20 +301,12 @@ impl<'a> Job<'a> {
             0 => message.at != NO_TIME && message.at < self.start(),
             attempt => attempt < self.numbered.last().map_or(0, |row| row.0),
         };
-        if message.order < self.order && (is_earlier || self.phase == "SUCCEEDED") {
-            ""
-        } else {
-            message.text
-        }
+        if message.order < self.order && (is_earlier || self.phase == "SUCCEEDED") { "" } else { message.text }
     }
 }
 
 fn known_or(time: i64, other: i64) -> i64 {
-    if time == NO_TIME {
-        other
-    } else {
-        time
-    }
+    if time == NO_TIME { other } else { time }
 }
 
 fn earliest(one: i64, other: i64) -> i64 {

@@ -114,7 +114,7 @@ impl Jobs {
     }
 
     /// The children of a job that have not reported an ending.
-    pub fn unended_children(&self, parent: &str) -> impl Iterator<Item = &str> {
+    pub fn unended_children(&self, parent: &str) -> impl Iterator<Item = &str> + use<'_> {
         let children = self.children.get(parent).into_iter().flatten();
         children.filter(|key| !has_ended(read_kept(&self.open[*key].body).phase)).map(|key| &**key)
     }

@@ -274,11 +274,7 @@ pub trait Writer {
     }
 
     fn time(&mut self, time: i64) -> &mut Self {
-        if time == NO_TIME {
-            self.text("")
-        } else {
-            self.number(time)
-        }
+        if time == NO_TIME { self.text("") } else { self.number(time) }
     }
 
     #[inline(always)]
@@ -287,27 +283,15 @@ pub trait Writer {
     }
 
     fn text_if_known(&mut self, name: &str, text: &str) -> &mut Self {
-        if text.is_empty() {
-            self
-        } else {
-            self.member(name).text(text)
-        }
+        if text.is_empty() { self } else { self.member(name).text(text) }
     }
 
     fn time_if_known(&mut self, name: &str, time: i64) -> &mut Self {
-        if time == NO_TIME {
-            self
-        } else {
-            self.member(name).number(time)
-        }
+        if time == NO_TIME { self } else { self.member(name).number(time) }
     }
 
     fn integer_if_set(&mut self, name: &str, value: i64) -> &mut Self {
-        if value == 0 {
-            self
-        } else {
-            self.member(name).integer(value)
-        }
+        if value == 0 { self } else { self.member(name).integer(value) }
     }
 
     fn object<'a>(&mut self, pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> &mut Self {
@@ -319,11 +303,7 @@ pub trait Writer {
     }
 
     fn object_if_any<'a>(&mut self, name: &str, pairs: impl ExactSizeIterator<Item = (&'a str, &'a str)>) -> &mut Self {
-        if pairs.len() == 0 {
-            self
-        } else {
-            self.member(name).object(pairs)
-        }
+        if pairs.len() == 0 { self } else { self.member(name).object(pairs) }
     }
 }
 

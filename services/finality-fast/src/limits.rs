@@ -1,6 +1,6 @@
 //! The timers of a job, as in `core/jobs/time_limits.py`.
 
-use crate::event::{first_known, has_ended, Event};
+use crate::event::{Event, first_known, has_ended};
 use crate::job::Job;
 use crate::json::NO_TIME;
 use crate::shape::Shape;
@@ -99,11 +99,7 @@ pub fn lacks_schedule(job: &Job, shape: &Shape) -> bool {
 
 /// The length of an ended job's settle window.
 pub fn settle_time(job: &Job, shape: &Shape) -> i128 {
-    if shape.settle < SCHEDULE_WAIT && lacks_schedule(job, shape) {
-        SCHEDULE_WAIT
-    } else {
-        shape.settle
-    }
+    if shape.settle < SCHEDULE_WAIT && lacks_schedule(job, shape) { SCHEDULE_WAIT } else { shape.settle }
 }
 
 /// Whether the job's entries have the mark HISTORY: it was imported, and was over when its first event was stored.

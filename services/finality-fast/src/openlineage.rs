@@ -3,8 +3,8 @@
 //!
 //! It leaves to Python every record that gives several events, and every text that would be shortened.
 
-use crate::event::{is_link, is_plain_name, Event, Pairs, MAX_LABELS};
-use crate::json::{Reader, NO_TIME};
+use crate::event::{Event, MAX_LABELS, Pairs, is_link, is_plain_name};
+use crate::json::{NO_TIME, Reader};
 use crate::parts::Parts;
 use crate::tree::Value;
 use crate::written::rfc_3339;

@@ -1,6 +1,6 @@
 //! The records of the output topics, as `PlainRecords` in `core/results/output_record.py` builds them.
 
-use crate::indices::{place_of, range_of, Subscript};
+use crate::indices::{Subscript, place_of, range_of};
 use crate::rows::Rows;
 use crate::summary::Span;
 use indexmap::IndexMap;

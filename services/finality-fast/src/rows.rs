@@ -4,8 +4,8 @@
 //! `core/log/check_block_entries.py`.
 
 use crate::chain::{ChainEnd, PlacedEntry};
-use crate::indices::{place_of, Subscript};
-use crate::json::{Reader, LIST};
+use crate::indices::{Subscript, place_of};
+use crate::json::{LIST, Reader};
 use crate::summary::{Span, Summary};
 use crate::window::Window;
 use pyo3::prelude::*;

@@ -4,7 +4,7 @@
 
 use crate::description::PARENT;
 use crate::entries::Statement;
-use crate::event::{has_ended, Event};
+use crate::event::{Event, has_ended};
 use crate::job::Job;
 use crate::json::NO_TIME;
 use crate::limits::{ended_late, follow_schedule, is_history, lacks_schedule, settle_time, was_created_earlier, watch};

@@ -1,7 +1,7 @@
 //! The accelerator's view of a contract, and the evaluation of a job, as in `core/contracts/evaluate.py`.
 
 use crate::job::Job;
-use crate::json::{Writer, NO_TIME};
+use crate::json::{NO_TIME, Writer};
 use pyo3::prelude::*;
 use std::borrow::Cow;
 
@@ -61,11 +61,7 @@ type Judged<'a> = (Cow<'a, str>, &'static str);
 const MISSING: Judged = (Cow::Borrowed("MISSING"), "UNKNOWN");
 
 fn verdict(is_met: bool) -> &'static str {
-    if is_met {
-        ""
-    } else {
-        "UNMET"
-    }
+    if is_met { "" } else { "UNMET" }
 }
 
 impl Shape {

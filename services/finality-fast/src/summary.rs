@@ -1,6 +1,6 @@
 //! Finds the members of a delta or an outcome that the output topics and the job table need.
 
-use crate::json::{Reader, LIST, OBJECT};
+use crate::json::{LIST, OBJECT, Reader};
 
 /// How the keys of the heartbeat's probes begin; see `core/heartbeat_probe.py`.
 const PROBE_PREFIX: &str = "_finality/heartbeat/";

@@ -1,8 +1,8 @@
 //! Canonical events as programs usually write them, with RFC 3339 or Unix times and with numbers for metrics.
 //! This is a subset of what `sources/canonical_parsing/` reads.
 
-use crate::event::{read_pairs, Event, MAX_METRICS};
-use crate::json::{decimal, Reader, NO_TIME};
+use crate::event::{Event, MAX_METRICS, read_pairs};
+use crate::json::{NO_TIME, Reader, decimal};
 
 /// The precision of a time, by the number of digits after the seconds.
 const PRECISIONS: [&str; 10] = ["s", "ms", "ms", "ms", "us", "us", "us", "ns", "ns", "ns"];

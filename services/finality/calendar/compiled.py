@@ -51,7 +51,7 @@ class Schedule:
     def __init__(self, expect: Expect) -> None:
         try:
             self.zone = ZoneInfo(expect.zone)
-        except (KeyError, OSError, ValueError):
+        except KeyError, OSError, ValueError:
             reason = f"is {expect.zone!r}, which is not a known time zone"
             raise ScheduleError(reason, "use a name such as Europe/Zurich or UTC", "zone") from None
         self._expect = expect

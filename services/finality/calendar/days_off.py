@@ -77,6 +77,6 @@ def _holidays(code: str, year: int) -> frozenset[date]:
         if country in holidays.list_supported_financial():
             return frozenset(holidays.financial_holidays(country, subdiv=region or None, years=year))
         return frozenset(holidays.country_holidays(country, subdiv=region or None, years=year))
-    except (NotImplementedError, TypeError):  # Some upper-case names in the package are constants, such as MON.
+    except NotImplementedError, TypeError:  # Some upper-case names in the package are constants, such as MON.
         advice = "use an ISO 3166 code such as IT or DE-BY, or list the dates"
         raise ScheduleError(f"has {code!r}, which is not a known country or region", advice, "holidays") from None

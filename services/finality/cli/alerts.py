@@ -357,7 +357,7 @@ def _is_open(url: str, owner_token: str) -> bool:
     """Whether the API answers its owner, which it does until the first token exists."""
     try:
         Finality(url, token=owner_token).receivers()
-    except (Refused, Unavailable):
+    except Refused, Unavailable:
         return False
     return True
 

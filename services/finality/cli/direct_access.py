@@ -55,7 +55,7 @@ class DirectCaller(Caller):
         """Return the given name, or else the current user."""
         try:
             return owner or getpass.getuser()
-        except (OSError, KeyError):
+        except OSError, KeyError:
             raise UsageError("the current user is unknown; specify --owner") from None
 
 

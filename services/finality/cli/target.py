@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 from pkgutil import resolve_name
-from typing import TYPE_CHECKING, Annotated, Any, Concatenate, Generic, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Annotated, Any, Concatenate
 
 import msgspec
 import typer
@@ -29,8 +29,6 @@ if TYPE_CHECKING:
     from finality.cli.direct_access import DirectBackend, DirectCaller
 
 
-_P = ParamSpec("_P")
-_R = TypeVar("_R")
 _Command = Callable[..., None]
 _API_HELP = "URL of the API to use instead of Kafka. Default: FINALITY_URL, if no site is configured."
 _TOKEN_HELP = "File that contains the API token. Default: the token in FINALITY_TOKEN."
@@ -42,14 +40,14 @@ _OPTIONS: dict[str, tuple[Any, Any]] = {
 
 
 @dataclass(frozen=True)
-class RoutedOperation(Generic[_P, _R]):
+class RoutedOperation[**P, R]:
     """An operation that the API serves at a dedicated route instead of a generic one."""
 
     implementation: str  # This is `MODULE:NAME`.
-    send: Callable[Concatenate[Finality, _P], _R]
+    send: Callable[Concatenate[Finality, P], R]
 
 
-def routed(implementation: str) -> Callable[[Callable[Concatenate[Finality, _P], _R]], RoutedOperation[_P, _R]]:
+def routed[**P, R](implementation: str) -> Callable[[Callable[Concatenate[Finality, P], R]], RoutedOperation[P, R]]:
     """Return a decorator that pairs a function that calls the API with its local implementation in `api/operations/`.
 
     Both take the same arguments.
@@ -112,18 +110,20 @@ class Target:
 
         return DirectCaller()
 
-    def run(self, operation: Operation[_P, _R] | RoutedOperation[_P, _R], /, *args: _P.args, **kwargs: _P.kwargs) -> _R:
+    def run[**P, R](
+        self, operation: Operation[P, R] | RoutedOperation[P, R], /, *args: P.args, **kwargs: P.kwargs
+    ) -> R:
         """Run an operation through the API or in this process. The result and the errors are the same."""
         if self.client is None:
             try:
-                result: _R = resolve_name(operation.implementation)(self.caller, self.backend, *args, **kwargs)
+                result: R = resolve_name(operation.implementation)(self.caller, self.backend, *args, **kwargs)
                 return result
             finally:
                 self.backend.notes.flush()
         if isinstance(operation, RoutedOperation):
             return operation.send(self.client, *args, **kwargs)
         fields = msgspec.to_builtins(operation.request_type(*args, **kwargs))
-        kind: type[_R] = operation.result_type
+        kind: type[R] = operation.result_type
         return self.client.call(operation.path, fields, kind, site=self.site, read_only=operation.role == "reader")
 
     def _warn_of_stale_data(self, age_s: int) -> None:

@@ -76,7 +76,7 @@ class Feed:
                     continue
                 if not self.position.source:
                     self.position = Position(headers["ce_source"].decode(), first_epoch=self._epoch_before(epoch))
-            except (KeyError, ValueError, TypeError, msgspec.DecodeError):
+            except KeyError, ValueError, TypeError, msgspec.DecodeError:
                 raise foreign_record(self._where, message.offset()) from None
             if self._unconfirmed:
                 self.position = self.position.past(self._unconfirmed, epoch)

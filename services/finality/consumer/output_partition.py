@@ -156,7 +156,7 @@ class OutputPartition:
                     STANDBY in headers,
                     takeover_in(headers, record.value),
                 )
-            except (KeyError, ValueError):
+            except KeyError, ValueError:
                 raise foreign_record(str(self), record.offset) from None
             yield label
 

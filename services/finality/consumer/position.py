@@ -48,7 +48,7 @@ class Position(msgspec.Struct, frozen=True, omit_defaults=True):
         """Read a stored position. Raises `UsageError`."""
         try:
             found = msgspec.json.decode(text[:_MAX_LENGTH], type=cls)
-        except (msgspec.DecodeError, TypeError):
+        except msgspec.DecodeError, TypeError:
             found = cls()
         if not found.source.endswith(f"/{partition}"):
             raise UsageError(

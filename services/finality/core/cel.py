@@ -340,7 +340,7 @@ def searches_of(source: str) -> list[tuple[str, int]]:
         calls = [at for at, token in enumerate(scan.tokens) if token.text == "matches"]
         joined = any(scan.tokens[at - 2].text in (")", "]") for at in calls if at >= 2)
         return [(_text_of(literal), 1 + sums if joined else 1) for literal in scan.patterns]
-    except (ValueError, RuntimeError):
+    except ValueError, RuntimeError:
         return []
 
 

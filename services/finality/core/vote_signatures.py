@@ -43,7 +43,7 @@ def is_signed(key: str, signature: str, message: bytes) -> bool:
 
     try:
         _public(key).verify(found, message)
-    except (InvalidSignature, ValueError):
+    except InvalidSignature, ValueError:
         return False
     return True
 

@@ -8,7 +8,7 @@ import threading
 import time
 from collections.abc import Callable, Collection, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from finality.core.names import Names
 from finality.core.note_collections import Collection as NoteCollection
@@ -21,9 +21,6 @@ from finality.settings import Context
 
 if TYPE_CHECKING:
     from finality.index.job_index import JobIndex
-
-
-_T = TypeVar("_T")
 
 
 class Shared:
@@ -77,18 +74,18 @@ class Shared:
         """Whether another component of this process keeps the job index."""
         return self._index is not None
 
-    def keep(self, component: str, read: Callable[[], _T]) -> _T:
+    def keep[T](self, component: str, read: Callable[[], T]) -> T:
         """Cache what a component has read from files. It changes only when a reload has validated new files."""
         if component not in self.kept:
             self.kept[component] = read()
-        return cast(_T, self.kept[component])
+        return cast(T, self.kept[component])
 
-    def singleton(self, kind: type[_T]) -> _T:
+    def singleton[T](self, kind: type[T]) -> T:
         """The one instance of a feature's class that all components of the process share."""
         with self._lock:
             if kind not in self._singletons:
                 self._singletons[kind] = kind()
-            return cast(_T, self._singletons[kind])
+            return cast(T, self._singletons[kind])
 
     def adopt(self, context: Context, kept: dict[str, object], receivers: Collection[str], reconnects: bool) -> None:
         """Switch to new settings. With `reconnects`, all components must be closed, and the resources are recreated."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -24,7 +24,6 @@ from finality.index.series_table import refresh_series
 from finality.index.stored_aliases import aliases_in
 from finality.index.timeline.adapter.executions import ContractOf
 
-_Key = TypeVar("_Key", bound=tuple[Any, ...])
 _JOB = ("kind", "place", "ended", "at", "state", "took", "series", "tags", "text", "member", "counted")
 _INSERT = f"insert into jobs ({', '.join(_JOB)}, id, key) values (?, ?{', ?' * len(_JOB)})"
 _UPDATE = f"update jobs set {', '.join(f'{name} = ?' for name in _JOB)} where id = ?"
@@ -233,9 +232,9 @@ def _columns(
     return (*values, job.id), _Stored(texts, member, Tallied(kind, kind_id, ended, counted, series))
 
 
-def _ids(
-    base: Database, table: str, columns: str, keys: Collection[_Key], extra: str, extra_of: Callable[[_Key], object]
-) -> dict[_Key, int]:
+def _ids[Key: tuple[Any, ...]](
+    base: Database, table: str, columns: str, keys: Collection[Key], extra: str, extra_of: Callable[[Key], object]
+) -> dict[Key, int]:
     """Return the IDs of the rows with these values in `columns`. Missing rows are created, with a value for `extra`."""
     names = columns.split(", ")
     ordered = sorted(keys)

@@ -10,17 +10,14 @@ from __future__ import annotations
 from base64 import b64decode, b64encode
 from collections.abc import Sequence
 from functools import lru_cache
-from typing import Any, TypeVar
+from typing import Any
 
 from finality.index.database import Database, IndexDamaged, IndexUnusable
 
 try:
-    from compression import zstd  # type: ignore[import-not-found]
-except ImportError:
-    try:
-        from backports import zstd
-    except ImportError:  # Python 3.14 can be built without it.
-        zstd = None
+    from compression import zstd
+except ImportError:  # Python can be built without it.
+    zstd = None  # type: ignore[assignment]
 
 
 _MAGIC = b"\x28\xb5\x2f\xfd"
@@ -40,7 +37,6 @@ _COMMON = (
     b'"start":"17000000000","stored":"17000000","time":"17000000000"}'
 )
 _BUILT_IN = zstd and zstd.ZstdDict(_COMMON, is_raw=True).as_digested_dict
-_Json = TypeVar("_Json", bytes, bytes | None)
 _LEVEL = 3
 _TABLE_BYTES = 1_000  # A dictionary starts with tables for entropy coding.
 _MAX_CACHED_BYTES = 2_000
@@ -77,7 +73,7 @@ def unpack(base: Database, stored: bytes) -> bytes:
         raise IndexDamaged("an entry cannot be decompressed") from None
 
 
-def intact(document: _Json) -> _Json:
+def intact[Json: (bytes, bytes | None)](document: Json) -> Json:
     """Return stored JSON, or raise `IndexDamaged`. SQLite does not notice if the last page of a long row is zeroed."""
     if document and document.endswith(b"\0"):
         raise IndexDamaged("the end of an entry is zeroed")

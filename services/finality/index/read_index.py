@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
 from queue import Empty, LifoQueue
-from typing import Concatenate, NamedTuple, ParamSpec, Protocol, TypeVar
+from typing import Concatenate, NamedTuple, Protocol
 
 from finality.core.errors import Retry
 from finality.core.results.success_rate import Achieved
@@ -44,9 +44,6 @@ from finality.index.timeline.verdicts import Verdict
 from finality.index.verdict_table import verdicts_of
 
 __all__ = ["IndexReader", "JobKind", "MemberStatus", "RemoteIndex", "Row", "SeriesRuns"]
-
-_P = ParamSpec("_P")
-_T = TypeVar("_T")
 
 
 class RemoteIndex(Protocol):
@@ -147,7 +144,7 @@ class IndexReader:
         """A connection for several queries that must see the same state."""
         return self._asking(max_s)
 
-    def ask(self, query: Callable[Concatenate[Database, _P], _T], *args: _P.args, **named: _P.kwargs) -> _T:
+    def ask[**P, T](self, query: Callable[Concatenate[Database, P], T], *args: P.args, **named: P.kwargs) -> T:
         """Run a query function, such as those in `series_queries.py`, on a snapshot of the index."""
         with self._asking() as base:
             return query(base, *args, **named)

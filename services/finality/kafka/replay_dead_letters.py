@@ -164,7 +164,7 @@ class SourceRecords:
             self._pickers[place] = RecordPicker(self._settings, *place)
         try:
             found = self._pickers[place].read(origin.offset)
-        except (FinalityError, StopIteration):
+        except FinalityError, StopIteration:
             return None  # Compaction or retention has deleted it meanwhile.
         return found if found.offset == origin.offset else None
 

@@ -62,7 +62,7 @@ class PluginProcess:
             if not line.endswith(b"\n"):
                 return self._interrupt(name, timeout_s)
             answer = json.loads(line)
-        except (OSError, EOFError):
+        except OSError, EOFError:
             return Reply("failed", f"its process ended with status {self.end(1.0)}")
         except ValueError:
             self.end(0)

@@ -10,19 +10,17 @@ from collections.abc import Callable
 from concurrent.futures import Executor, Future
 from dataclasses import dataclass
 from threading import Lock
-from typing import Generic, TypeVar
 
 from finality.clock import NS_PER_S, SystemClock
 from finality.core.errors import FinalityError, Retry
 from finality.core.interfaces import Clock
 
-T = TypeVar("T")
 TIMEOUT_S = 10.0  # A caller waits this long for a renewal.
 _SPARE_S = 60.0  # The maximum age of an answer is this much more than `fresh_s`.
 
 
 @dataclass(frozen=True)
-class Answer(Generic[T]):
+class Answer[T]:
     """A cached value and its age in seconds."""
 
     value: T
@@ -30,7 +28,7 @@ class Answer(Generic[T]):
     is_stale: bool = False  # Its renewal has failed, it is beyond the maximum age, or it was expired.
 
 
-class KeptAnswer(Generic[T]):
+class KeptAnswer[T]:
     """Caches the result of the slow function `ask` for `fresh_s` seconds. `what` names it in error messages."""
 
     def __init__(

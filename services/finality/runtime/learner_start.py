@@ -66,6 +66,6 @@ def restored_state(site: OpenSite, snapshot: Snapshot) -> State | None:
     try:
         kind = state_class_at(site.genesis, fold_version_in(marker.header), RefoldedState)
         state = kind.restore(site.genesis, snapshot.items(), marker.index, storage=TemporaryStorage())
-    except (ValueError, TypeError, LookupError, RecursionError, ContractError):
+    except ValueError, TypeError, LookupError, RecursionError, ContractError:
         return None
     return state if state.digest() == (marker.digest, marker.items) else None

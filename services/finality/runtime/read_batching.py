@@ -4,26 +4,25 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
-_Reader = TypeVar("_Reader")
 BEAT_S = 0.5  # Ingest and the job index each add at most this much to the time until a result is shown.
 OUTPUT_BEAT_S = 1.0
 _AT_ONCE = 16  # batches that are handed out without a pause after a quiet time
 
 
-def gathering(
-    reader: _Reader,
+def gathering[Reader](
+    reader: Reader,
     interval_s: float,
     now: Callable[[], float] = time.monotonic,
     sleep: Callable[[float], None] = time.sleep,
-) -> _Reader:
+) -> Reader:
     """Wrap a reader so that it returns at most one partly filled batch for each interval, on average.
 
     Neither occasional records nor a backlog are delayed. No poll takes longer than its timeout. The records wait inside
     the reader, so its positions and its lag stay true.
     """
-    return cast(_Reader, _Gathering(reader, interval_s, now, sleep))
+    return cast(Reader, _Gathering(reader, interval_s, now, sleep))
 
 
 class _Gathering:

@@ -4,16 +4,13 @@ from __future__ import annotations
 
 from collections import Counter, OrderedDict
 from collections.abc import Callable, Iterable
-from typing import TypeVar
-
-_Item = TypeVar("_Item")
 
 
-def in_turns(items: Iterable[_Item], tenant_of: Callable[[_Item], str]) -> list[_Item]:
+def in_turns[Item](items: Iterable[Item], tenant_of: Callable[[Item], str]) -> list[Item]:
     """Order items round-robin by tenant: the first item of each tenant, then the second of each, and so on."""
     counts: Counter[str] = Counter()
 
-    def turn(item: _Item) -> int:
+    def turn(item: Item) -> int:
         tenant = tenant_of(item)
         counts[tenant] += 1
         return counts[tenant]

@@ -101,7 +101,7 @@ def _as_it_stands(document: dict[str, Any], size: int) -> Event | None:
             return None
         check_event(event, key_is_known=True)
         _check_sizes(event, size)
-    except (msgspec.ValidationError, Rejected, UnicodeEncodeError):
+    except msgspec.ValidationError, Rejected, UnicodeEncodeError:
         return None  # The slow path reads it field by field, and reports the error.
     return event
 

@@ -142,7 +142,7 @@ def _structured(value: bytes, content_type: str) -> Envelope:
             raise Rejected("BAD_ATTRIBUTE", "data_base64 must be text, and excludes data")
         try:
             data = json_object(base64.b64decode(packed, validate=True))
-        except (binascii.Error, ValueError):
+        except binascii.Error, ValueError:
             raise Rejected("BAD_ATTRIBUTE", "data_base64 is not base64") from None
     if data is None:
         raise Rejected("NO_DATA", "the envelope has no data")

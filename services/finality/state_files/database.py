@@ -12,13 +12,11 @@ from collections.abc import Callable, Iterable, Iterator, MutableMapping
 from contextlib import suppress
 from itertools import chain, islice
 from time import monotonic
-from typing import Any, TypeVar
+from typing import Any
 from zlib import crc32
 
 from finality.core.errors import CacheDamaged
 
-Key = TypeVar("Key", int, str, bytes)
-Value = TypeVar("Value")
 WriteError = sqlite3.Error | OSError
 
 _MAX_WAITING_BYTES = 4 * 2**20
@@ -136,7 +134,7 @@ def _write_rows(connection: sqlite3.Connection, table: str, rows: dict[Any, Any]
             connection.execute(statement.format(",".join([row_text] * len(part))), list(chain.from_iterable(part)))
 
 
-class Table(MutableMapping[Key, Value]):
+class Table[Key: (int, str, bytes), Value](MutableMapping[Key, Value]):
     """A table of a `Database` as a mapping. Deleting a missing key does nothing."""
 
     def __init__(self, database: Database, name: str) -> None:

@@ -76,7 +76,7 @@ def _document_of(value: bytes) -> dict[str, Any]:
     """Decode a JSON object, or return {} if the value is not one, for example because it is truncated."""
     try:
         document = msgspec.json.decode(value)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         return {}
     return document if isinstance(document, dict) else {}
 

@@ -42,7 +42,7 @@ def compile_peers(folder: Path) -> Path | None:
         return None
     classes = folder / "classes"
     path = os.pathsep.join(map(str, jars_of("streams")))
-    words = [compiler, "--release", "17", "-proc:none", "-cp", path, "-d", str(classes)]
+    words = [compiler, "--release", "25", "-proc:none", "-cp", path, "-d", str(classes)]
     subprocess.run([*words, *map(str, sorted(_SOURCES.glob("*.java")))], check=True)
     return classes
 

@@ -1,16 +1,16 @@
 module finality.test/keda
 
-go 1.25.6
+go 1.27.4
 
 require (
-	github.com/kedacore/keda/v2 v2.19.0
-	google.golang.org/grpc v1.78.0
+	github.com/kedacore/keda/v2 v2.21.2
+	google.golang.org/grpc v1.86.0
 )
 
 require (
-	golang.org/x/net v0.49.0 // indirect
-	golang.org/x/sys v0.40.0 // indirect
-	golang.org/x/text v0.33.0 // indirect
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260128011058-8636f8732409 // indirect
-	google.golang.org/protobuf v1.36.11 // indirect
+	golang.org/x/net v0.62.0 // indirect
+	golang.org/x/sys v0.50.0 // indirect
+	golang.org/x/text v0.44.0 // indirect
+	google.golang.org/genproto/googleapis/rpc v0.0.0-20261110000943-09e21b237f2c // indirect
+	google.golang.org/protobuf v1.36.12 // indirect
 )

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator
-from typing import TypeVar
 
 import pytest
 from confluent_kafka.admin import ConfigResource
@@ -18,8 +17,6 @@ from finality.lab.stack import Stack
 from support.servers.kafka_case import TIMEOUT_S, KafkaCase, configure
 from support.servers.kafka_conformance import KafkaConformance
 from support.waiting import until
-
-T = TypeVar("T")
 
 
 class BrokerWorld:
@@ -78,7 +75,7 @@ class BrokerWorld:
     def now(self) -> int:
         return time.monotonic_ns()
 
-    def until(self, condition: Callable[[], T], what: str) -> T:
+    def until[T](self, condition: Callable[[], T], what: str) -> T:
         return until(condition, what)
 
 

@@ -10,7 +10,7 @@ from concurrent.futures import Future
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from threading import Thread
-from typing import Any, TypeVar
+from typing import Any
 
 from finality.api.caller_identity import Principal
 from finality.api.http.serve import Server
@@ -19,7 +19,6 @@ from finality.runtime.telemetry.http_endpoints import Address
 from support.api.api_case import CONTRACT, ApiCase
 from support.histories.borg_history import EncodedEvent
 
-T = TypeVar("T")
 TOKEN = "finality_0123456789ab_" + "c" * 64
 
 
@@ -127,7 +126,7 @@ class _Handler(BaseHTTPRequestHandler):
         self.wfile.write(content)
 
 
-def run_in_background(call: Callable[[], T]) -> Future[T]:
+def run_in_background[T](call: Callable[[], T]) -> Future[T]:
     """Run the call on a daemon thread, which does not keep the process from exiting."""
     answer: Future[T] = Future()
 

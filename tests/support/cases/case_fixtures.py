@@ -5,15 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from finality.lab.stack import Stack
 from support.cases.fault_case import Case
 
-C = TypeVar("C", bound=Case)
 
-
-def case_factory(folder: Path, begin: Callable[..., C]) -> Iterator[Callable[..., C]]:
+def case_factory[C: Case](folder: Path, begin: Callable[..., C]) -> Iterator[Callable[..., C]]:
     """Yield a factory that calls `begin` with a new folder and the factory's own keyword arguments."""
     made: list[C] = []
 

@@ -73,7 +73,7 @@ class Forked:
         while b"\n" not in self._received:
             try:
                 more = self._reply.recv(64)
-            except (TimeoutError, BlockingIOError):
+            except TimeoutError, BlockingIOError:
                 raise subprocess.TimeoutExpired(self.args, timeout or 0) from None
             if not more:
                 raise ChildProcessError(f"the fork server of {self.args} exited")

@@ -16,14 +16,11 @@ from support.machine_lock import machine_lock
 from support.tree import ROOT
 
 _RELEASE = "bookworm"
-_PYTHON = "3.11"
-_PACKAGES = (
-    "systemd-sysv,libpam-systemd,dbus,udev,kmod,linux-image-cloud-amd64,"
-    "python3,python3-venv,libbpf1,dmsetup,procps,curl"
-)
+_PYTHON = (ROOT / ".python-version").read_text().strip()
+_PACKAGES = "systemd-sysv,libpam-systemd,dbus,udev,kmod,linux-image-cloud-amd64,libbpf1,dmsetup,procps,curl"
 _LOCK = ROOT / "deploy" / "locks" / "runtime.txt"
 _LAUNCHER = """\
-#!/usr/bin/python3
+#!/usr/local/bin/python3
 import sys
 
 sys.path[:0] = ["/opt/finality/source", "/opt/dependencies"]
@@ -52,7 +49,7 @@ def build_disk(folder: Path, checks: Path) -> None:
 
 def debian_root() -> Path:
     """Return the folder of a minimal Debian, which is made on first use. The caller holds the lock `guest`."""
-    root = Path(sys.prefix) / f"guest-{sha256(f'{_RELEASE} {_PACKAGES}'.encode()).hexdigest()[:12]}"
+    root = Path(sys.prefix) / f"guest-{sha256(f'{_RELEASE} {_PYTHON} {_PACKAGES}'.encode()).hexdigest()[:12]}"
     if not root.exists():
         install_packages(["debootstrap", "debian-archive-keyring"])  # This also fetches the lists that name the mirror.
         mirrors = _run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian").split()
@@ -65,6 +62,7 @@ def debian_root() -> Path:
         debootstrap = ["unshare", "--mount", "--pid", "--fork", "--kill-child", "debootstrap", "--variant=minbase"]
         _run("env", *shlex.split(proxies), *debootstrap, f"--include={_PACKAGES}", _RELEASE, partial, mirrors[0])
         shutil.rmtree(partial / "var/cache/apt")
+        _run(ROOT / "deploy/local-images/python", partial)
         partial.rename(root)
     return root
 
@@ -75,7 +73,7 @@ def _add_dependencies(root: Path) -> None:
     if not installed.exists() or installed.read_bytes() != _LOCK.read_bytes():
         shutil.rmtree(target, ignore_errors=True)
         pip = [sys.executable, "-m", "pip", "--disable-pip-version-check", "--quiet", "--retries", "10", "install"]
-        wheels = ["--no-deps", "--no-compile", "--only-binary=:all:", f"--python-version={_PYTHON}"]
+        wheels = ["--no-deps", "--no-compile", "--only-binary=:all:"]
         _run(*pip, *wheels, "--require-hashes", "-r", _LOCK, "--target", target)
         shutil.copy(_LOCK, installed)
 
@@ -92,7 +90,8 @@ def _add_finality(root: Path) -> None:
     for words in (["exec", "--name=none", "true"], ["agent", "--url=none"]):
         chroot = ["chroot", root, "/opt/finality/bin/finality", *words]
         subprocess.run(chroot, env={"PATH": PATH}, capture_output=True, timeout=300, check=False)
-    _run("chroot", root, "python3", "-m", "compileall", "-q", "/opt/finality/source/finality/features/scripts")
+    wrapper = "/opt/finality/source/finality/features/scripts"
+    _run("chroot", root, "/usr/local/bin/python3", "-m", "compileall", "-q", wrapper)
 
 
 def _run(*command: str | Path) -> str:

@@ -1,6 +1,7 @@
 """Virtual environments for third-party producers. Each is built from its own lock file, and isolated from the others.
 
 They are stored in the prefix of the interpreter that runs the tests, and are rebuilt when their lock file changes.
+A line "# Python VERSION" in the `.in` file selects an older Python from conda-forge.
 Packages come from the indexes that this machine's installers are configured for. `uv` installs Airflow in seconds where
 pip takes minutes, so it is installed first, from its own lock file. If it fails, pip is the fallback, because pip may
 be configured differently.
@@ -9,10 +10,10 @@ be configured differently.
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import subprocess
 import sys
-import venv
 from hashlib import sha256
 from pathlib import Path
 
@@ -43,7 +44,9 @@ def programs_of(producer: str) -> Path:
     with machine_lock(f"environment-{producer}"):
         if not ready.exists() or ready.read_text() != wanted:
             shutil.rmtree(home, ignore_errors=True)
-            venv.create(home, symlinks=True)
+            older = re.search(r"^# Python (\d+\.\d+)", lock.with_suffix(".in").read_text(), re.MULTILINE)
+            python = conda_programs("python", older[1]) / "python" if older else sys.executable
+            subprocess.run([python, "-m", "venv", "--without-pip", home], check=True)
             install(home / "bin" / "python", *LOCKED, str(lock), *WITHOUT_WHEELS.get(producer, ()))
             ready.write_text(wanted)
     return home / "bin"

@@ -9,7 +9,7 @@ import subprocess
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from confluent_kafka import KafkaError, KafkaException, Producer
 from confluent_kafka.admin import (  # type: ignore[attr-defined]
@@ -30,7 +30,6 @@ from support.waiting import until
 
 TIMEOUT_S = 120.0
 _numbers = itertools.count(1)
-T = TypeVar("T")
 
 
 class SystemClock:
@@ -84,7 +83,7 @@ class KafkaCase:
         def created() -> bool:
             try:
                 self.admin.create_topics([new], request_timeout=20)[name].result(30)
-            except (KafkaException, TimeoutError):
+            except KafkaException, TimeoutError:
                 return False
             return True
 

@@ -7,13 +7,11 @@ rely on is tested.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from finality.core.errors import IntegrityFault
 from finality.core.interfaces import Appender, Delivery, GroupReader, RecordReader, Sink, SinkReport
 from finality.core.records import Out, Record
-
-T = TypeVar("T")
 
 
 class World(Protocol):
@@ -49,7 +47,7 @@ class World(Protocol):
     def now(self) -> int:
         """Monotonic ns."""
 
-    def until(self, condition: Callable[[], T], what: str) -> T:
+    def until[T](self, condition: Callable[[], T], what: str) -> T:
         """Poll the condition while time passes, and return its first truthy value."""
 
 

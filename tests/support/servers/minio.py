@@ -58,7 +58,7 @@ def running_minio(folder: Path, is_locked: bool = False) -> Iterator[ArchiveOpti
         assert server.code is None, server
         try:
             client.create_bucket(Bucket=_BUCKET, ObjectLockEnabledForBucket=is_locked)
-        except (BotoCoreError, ClientError):
+        except BotoCoreError, ClientError:
             return False
         return True
 

@@ -101,7 +101,7 @@ class RealInstallation:
                 return got.status, got.read()
         except HTTPError as error:
             return error.code, error.read()
-        except (OSError, HTTPException):
+        except OSError, HTTPException:
             return 0, b""
 
     def command(self, *words):

@@ -39,9 +39,8 @@ def shared(tmp_path_factory):
     subprocess.run(CERTIFICATE.split(), cwd=clone, check=True, capture_output=True)
     pins = re.findall(r"^\S+==[^\\]+", (LOCKS / "dev.txt").read_text(), re.M)
     (folder / "pins.txt").write_text("\n".join(pins))
-    download = [sys.executable, "-m", "pip", "download", "--quiet", "--no-build-isolation", "--python-version=3.11"]
+    download = [sys.executable, "-m", "pip", "download", "--quiet", "--no-build-isolation"]
     download += ["--only-binary=:all:", "-c", "pins.txt", "-d", "wheels", f"{clone}[api,stack]", "setuptools"]
-    download += ["async-timeout"]  # Debian's Python is so old that redis needs it.
     subprocess.run(download, cwd=folder, check=True, timeout=900)
     return folder
 

@@ -21,7 +21,12 @@ from support.tree import ROOT
 BUSYBOX = "busybox:1"
 FINALITY = "registry.example/finality:1"
 SCHEDULER = "registry.example/kube-scheduler:1"
-_RECIPE = ("deploy/locks/image.txt", "deploy/image/packages", "deploy/local-images/unpack")
+_RECIPE = (
+    "deploy/locks/image.txt",
+    "deploy/image/packages",
+    "deploy/local-images/unpack",
+    "deploy/local-images/python",
+)
 
 
 def run(*words):
@@ -57,13 +62,13 @@ def write_images(folder, scheduler):
 def _settings():
     text = (ROOT / "deploy/image/Dockerfile").read_text().replace("\\\n", " ")
     said = dict(re.findall(r"^([A-Z]+) (.*)", text, re.MULTILINE))
-    variables = ["PATH=/usr/bin", *said["ENV"].split()]
+    variables = ["PATH=/usr/local/bin:/usr/bin", *said["ENV"].split()]
     entrypoint = json.loads(said["ENTRYPOINT"])
     return {"Env": variables, "User": said["USER"], "WorkingDir": said["WORKDIR"], "Entrypoint": entrypoint}
 
 
 def _dependencies():
-    """The layer with Debian's Python and the locked packages. It is kept until its recipe changes."""
+    """The layer with Debian, Python and the locked packages. It is kept until its recipe changes."""
     digest = sha256(b"".join((ROOT / path).read_bytes() for path in _RECIPE)).hexdigest()[:12]
     kept = HOME / f"image-{digest}.tar"
     with machine_lock("environment-image"):
@@ -71,12 +76,13 @@ def _dependencies():
             HOME.mkdir(exist_ok=True)
             with tempfile.TemporaryDirectory(dir=HOME) as name:
                 root = Path(name, "root")
-                run("deploy/local-images/unpack", root, "libstdc++6", "openssl", "python3", "tzdata")
-                python = (root / "usr/bin/python3").readlink().name
+                run("deploy/local-images/unpack", root, "libstdc++6", "openssl", "tzdata")
+                run("deploy/local-images/python", root)
+                python = (root / "usr/local/bin/python3").readlink().name
                 run("deploy/image/packages", _architecture(), python.removeprefix("python"), root / "opt/finality")
                 for own in (root / "opt/finality").glob("finality*"):
                     shutil.rmtree(own)
-                run("chroot", root, "python3", "-m", "compileall", "-q", "/opt/finality", f"/usr/lib/{python}")
+                run("chroot", root, "/usr/local/bin/python3", "-m", "compileall", "-q", "/opt/finality")
                 _layer(root).rename(kept)
     return kept
 

@@ -202,7 +202,7 @@ def compile_plugins(folder, jars):
     classes = folder / "classes"
     sources = Path(__file__).with_name("java").glob("*.java")
     class_path = os.pathsep.join(map(str, jars))
-    subprocess.run(["javac", "--release", "17", "-proc:none", "-cp", class_path, "-d", classes, *sources], check=True)
+    subprocess.run(["javac", "--release", "25", "-proc:none", "-cp", class_path, "-d", classes, *sources], check=True)
     return classes
 
 

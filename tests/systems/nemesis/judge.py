@@ -124,7 +124,7 @@ def _was_reported(began, observed):
         if call.at <= limit and (call.at < began or not is_open.get(ident)):
             is_open[ident] = call.body["type"] != "finality.alert.resolved"
     beats = [began, *(call.at for call in observed.heartbeats if began < call.at <= limit), limit]
-    return any(is_open.values()) or max(map(float.__sub__, beats[1:], beats)) >= _MONITOR_S
+    return any(is_open.values()) or max(map(float.__sub__, beats[1:], beats, strict=False)) >= _MONITOR_S
 
 
 def system_alert_text(call):

@@ -128,7 +128,7 @@ class Workload:
         while not self._closed.is_set():
             try:
                 status, text = request(f"{self._url}/api/v1/events/canonical", event, self._token)
-            except (OSError, HTTPException):
+            except OSError, HTTPException:
                 status = 503
                 text = ""
             if status == 202:

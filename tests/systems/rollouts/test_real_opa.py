@@ -30,7 +30,7 @@ def opa():
     home = HOME / f"opa-{VERSION}"
     with machine_lock("opa"):
         if not (home / "opa").exists():
-            go = shutil.which("go") or conda_programs("go", "1.26") / "go"
+            go = shutil.which("go") or conda_programs("go", "1.27") / "go"
             words = [go, "install", "-gcflags=all=-N -l", f"github.com/open-policy-agent/opa@{VERSION}"]
             subprocess.run(words, env={**os.environ, "GOBIN": str(home), "CGO_ENABLED": "0"}, check=True, timeout=1_200)
     return home / "opa"

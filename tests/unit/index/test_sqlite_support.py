@@ -33,7 +33,7 @@ def test_what_needs_the_index_names_the_remedy_and_the_engine_still_runs(monkeyp
     COMPONENTS["ingest"].require_usable(CONTEXT)
 
 
-def test_make_finds_a_supported_python_or_names_the_range(tmp_path):
+def test_make_finds_a_supported_python_or_names_the_version(tmp_path):
     newer = tmp_path / "python3"
     pretence = "import sys; sys.version_info = (3, 15, 1); sys.version = sys.argv[2]; exec(sys.argv[1])"
     newer.write_text(f'#!/bin/sh\nexec {sys.executable} -c "{pretence}" "$2" 3.15.1\n')
@@ -44,7 +44,7 @@ def test_make_finds_a_supported_python_or_names_the_range(tmp_path):
         return subprocess.run([ROOT / "deploy/find-python"], env=path, capture_output=True, text=True, check=False)
 
     assert find().returncode == 1
-    assert "needs Python 3.11 to 3.14" in find().stderr
+    assert "needs Python 3.14" in find().stderr
     assert "python3 is Python 3.15.1" in find().stderr
-    (tmp_path / "python3.12").symlink_to(sys.executable)
-    assert find().stdout == "python3.12\n"
+    (tmp_path / "python3.14").symlink_to(sys.executable)
+    assert find().stdout == "python3.14\n"

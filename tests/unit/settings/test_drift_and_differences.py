@@ -73,7 +73,7 @@ def test_each_change_has_its_components_and_counts_as_drift_or_not(load, old, ne
     assert sorted(readers_of(changed(flatten(before), flatten(after)), before, after)) == readers.split()
     left = [name_of(key) for key in changed(flatten(after), flatten(wanted))]
     assert len(left) == len(restart.split())
-    assert all(map(str.endswith, left, restart.split()))
+    assert all(map(str.endswith, left, restart.split(), strict=False))
     everything = ("ingest", "reconciler", "api", "validator", "executor", "scaler")
     one, two = (sections_of(flatten(context), everything) for context in (before, wanted))
     assert [name for name in one if one[name] != two[name]] == drift.split()

@@ -37,7 +37,7 @@ CORE_STANDARD = {
     "urllib.parse",
     "zlib",
 }
-CORE_LIBRARIES = {"backports", "msgspec", "orjson", "yaml", "cel_expr_python", "cryptography", "re2"}
+CORE_LIBRARIES = {"msgspec", "orjson", "yaml", "cel_expr_python", "cryptography", "re2"}
 CORE_BANNED_CALLS = {"open", "print", "input", "breakpoint", "exec", "eval", "__import__"}
 CORE_SYS = {"intern"}  # the only name of `sys` that is no state of the process
 

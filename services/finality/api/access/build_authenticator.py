@@ -67,6 +67,6 @@ def _ask_other_sites(keeper: TokenRefresher, clusters: Mapping[str, KafkaSetting
                 keeper.require_authentication()
         except NotesAbsent:
             pass  # A site that is not set up holds no tokens.
-        except (DependencyError, UsageError):
+        except DependencyError, UsageError:
             continue
         keeper.unread_sites -= {site}

@@ -160,6 +160,6 @@ def _error_in(body: bytes) -> str:
     """The error code and description of RFC 6749, section 5.2. Nothing else in the body is logged."""
     try:
         document = msgspec.json.decode(body, type=dict[str, object])
-    except (ValueError, RecursionError, msgspec.MsgspecError):
+    except ValueError, RecursionError, msgspec.MsgspecError:
         return "no error code"
     return ", ".join(str(document[name]) for name in ("error", "error_description") if name in document)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from threading import Condition
-from typing import TypeVar
 
 from litestar.exceptions import TooManyRequestsException
 
@@ -16,7 +15,6 @@ _WORKERS = 2
 _WAITING = 12
 _WAITING_OF_TENANT = 4
 _Tenants = frozenset[str] | None
-_T = TypeVar("_T")
 
 
 class InProcess:
@@ -24,7 +22,7 @@ class InProcess:
 
     is_isolated = False
 
-    def run(self, tenants: _Tenants, call: Callable[[], _T]) -> _T:
+    def run[T](self, tenants: _Tenants, call: Callable[[], T]) -> T:
         """Run `call` for a caller with these tenants. `call` must be a `partial` of a module-level function."""
         return call()
 
@@ -49,7 +47,7 @@ class WorkerPool(InProcess):
         self._waiting: dict[object, _Tenants] = {}  # oldest first
         self._is_closed = False
 
-    def run(self, tenants: _Tenants, call: Callable[[], _T]) -> _T:
+    def run[T](self, tenants: _Tenants, call: Callable[[], T]) -> T:
         """Run `call` in a worker. Raises the errors of `Worker.run`, and `TooManyRequestsException` if no worker
         becomes free.
         """

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from multiprocessing.connection import Pipe
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from finality.api.analysis.pickling import encode
 from finality.core.errors import Retry, UsageError
@@ -20,7 +20,6 @@ from finality.core.errors import Retry, UsageError
 _IDLE_S = 120.0
 _POLL_S = 0.05
 _ADVICE = "send fewer documents or events, or choose a shorter period"
-_T = TypeVar("_T")
 
 
 class Budget(NamedTuple):
@@ -56,7 +55,7 @@ class Worker:
         is_recent = time.monotonic() - self._used_at < _IDLE_S * 0.75
         return is_recent and self._process.poll() is None and self._resident_mb() < self._budget.memory_mb / 3
 
-    def run(self, call: Callable[[], _T]) -> _T:
+    def run[T](self, call: Callable[[], T]) -> T:
         """Run `call` in the worker process, and return its result or raise its error.
 
         Raises `UsageError` if it exceeds the budget, and `Retry` if it is interrupted.
@@ -64,8 +63,8 @@ class Worker:
         try:
             self._connection.send_bytes(encode(call))
             self._await_answer()
-            answer: _T | Exception = pickle.loads(self._connection.recv_bytes())
-        except (EOFError, OSError):
+            answer: T | Exception = pickle.loads(self._connection.recv_bytes())
+        except EOFError, OSError:
             self.kill()
             if self._process.returncode == -signal.SIGPROF:
                 text = f"this request needs more than {self._budget.cpu_s:g} seconds of CPU time; {_ADVICE}"

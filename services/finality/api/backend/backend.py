@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from functools import cached_property
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from finality.api.backend.contracts import ContractStore
 from finality.api.backend.control_commands import CommandStore
@@ -19,8 +19,6 @@ from finality.features.placement.past_decisions import placements_of
 from finality.settings import Context
 from finality.site.active_site import leading_site
 from finality.site.open_site import OpenSite, open_site
-
-_T = TypeVar("_T")
 
 
 class AnalysisLimits(NamedTuple):
@@ -97,7 +95,7 @@ class Backend:
     def require_contact(self) -> None:
         """Raise `DependencyError` if the site is known to be unreachable. Every write operation calls this first."""
 
-    def analyse(self, tenants: frozenset[str] | None, call: Callable[[], _T]) -> _T:
+    def analyse[T](self, tenants: frozenset[str] | None, call: Callable[[], T]) -> T:
         """Run a costly analysis for these tenants. The call must be a `partial` of a module's function."""
         return call()
 

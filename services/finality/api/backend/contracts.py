@@ -6,7 +6,6 @@ from collections.abc import Callable
 from concurrent.futures import Executor
 from contextlib import suppress
 from threading import Lock
-from typing import TypeVar
 
 from finality.api.backend.freshness import Freshness, report_stale
 from finality.api.backend.kafka_reachability import KafkaContact
@@ -18,7 +17,6 @@ from finality.runtime.cached_results import TIMEOUT_S, KeptAnswer
 from finality.site.contract_commands import ContractHistory, contract_history
 from finality.site.open_site import OpenSite
 
-_T = TypeVar("_T")
 _CONTRACTS_FRESH_S = 5.0
 _ROLLOUTS_FRESH_S = 1.0
 _BACKGROUND_S = 15.0  # Without requests, the cache is refreshed this often, so that it is recent when an outage starts.
@@ -98,7 +96,7 @@ class FollowedContractStore(ContractStore):
             self._applied.renew_if_older(_BACKGROUND_S)
             self._rollouts.renew_if_older(_BACKGROUND_S)
 
-    def _read(self, kept: KeptAnswer[_T], freshness: Freshness, timeout_s: float) -> _T:
+    def _read[T](self, kept: KeptAnswer[T], freshness: Freshness, timeout_s: float) -> T:
         if freshness is Freshness.CURRENT:
             self._contact.require()
             return kept.renew()

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from copy import copy
 from functools import cached_property, partial
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 from finality.api.backend.freshness import Freshness
 from finality.api.nodes.usage_summaries import SUMMARIES_OF_JOB
@@ -37,7 +37,6 @@ from finality.kafka.notes_topic import SharedNotes, read_notes
 from finality.settings import Context
 from finality.site.open_site import OpenSite
 
-_T = TypeVar("_T")
 _ORDERS_OF_JOB = Index(ORDERS, lambda done: done.job)
 _NEEDS_APPROVAL = Index(ORDERS, lambda done: done.approval is not None or None)
 
@@ -109,7 +108,7 @@ class NoteStore:
         """Return the records of the notes topic without waiting for another site, which may be down."""
         return self.records
 
-    def put(self, collection: Collection[_T], ident: str, document: _T) -> None:
+    def put[T](self, collection: Collection[T], ident: str, document: T) -> None:
         """Store a document. Kafka has it before the caller gets the operation's result."""
         collection.put(self.records, ident, document, time.time_ns(), via=self.write)
 
@@ -208,7 +207,7 @@ class NoteStore:
         trees = self._state.policy_trees.get(self.records, self._state.now_ns)
         return RolloutNotes(self._view(MEASUREMENTS), self._view(CONSUMERS), trees)
 
-    def _view(self, collection: Collection[_T]) -> Mapping[str, _T]:
+    def _view[T](self, collection: Collection[T]) -> Mapping[str, T]:
         return collection.view(self.records, self._state.now_ns)
 
 

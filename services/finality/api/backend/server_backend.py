@@ -7,7 +7,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from copy import copy
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from finality.api.analysis.dry_runs import HISTORY_RUNS, HISTORY_S
 from finality.api.analysis.pool import InProcess, WorkerPool
@@ -38,7 +38,6 @@ from finality.settings.scrubbing import secrets_of
 from finality.site.open_site import OpenSite
 from finality.sources.event_rules import RuleSettings
 
-_T = TypeVar("_T")
 _BACKGROUND_THREADS = 7  # Each cache refresh and each probe may wait for Kafka at the same time.
 _ANALYSIS_CPU_S = 60
 _CHECK_CPU_S = 30
@@ -92,7 +91,7 @@ class ServedBackend(Backend):
         """See `Backend`."""
         return [] if self.placer is None else self.placer.placements(key, began_ns)
 
-    def analyse(self, tenants: frozenset[str] | None, call: Callable[[], _T]) -> _T:
+    def analyse[T](self, tenants: frozenset[str] | None, call: Callable[[], T]) -> T:
         """See `Backend`. It runs in a worker process."""
         return self.analyses.run(tenants, call)
 

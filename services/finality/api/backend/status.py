@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Executor
 from heapq import nlargest
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from finality.api.backend.freshness import Freshness, report_stale
 from finality.api.backend.notes import NoteStore
@@ -23,7 +23,6 @@ from finality.site.fork import takeovers_of
 from finality.site.open_site import OpenSite
 from finality.site.roles import statuses_of
 
-_T = TypeVar("_T")
 _RECENT_LETTERS = 10_000  # The dashboard keeps this many of all tenants.
 _RECENT_TAKEOVERS = 5
 _SITES_FRESH_S = 5.0
@@ -149,7 +148,7 @@ class FollowedStatusStore(StatusStore):
         return self._takeovers(_FORK_WAIT_S)
 
 
-def _last_value(kept: KeptAnswer[_T]) -> _T:
+def _last_value[T](kept: KeptAnswer[T]) -> T:
     answer = kept.read()
     if answer.is_stale:
         report_stale(answer.age_s)

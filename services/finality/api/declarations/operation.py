@@ -8,15 +8,12 @@ from dataclasses import dataclass
 from functools import cached_property
 from importlib import import_module
 from pkgutil import iter_modules
-from typing import Annotated, Any, Generic, ParamSpec, TypeVar, get_type_hints
+from typing import Annotated, Any, get_type_hints
 
 import msgspec
 
 from finality.api import declarations
 from finality.api.caller_identity import Role
-
-_P = ParamSpec("_P")
-_R = TypeVar("_R")
 
 Wait = Annotated[float, msgspec.Meta(ge=0, le=3_600, description="Seconds to wait for the partitions.")]
 
@@ -27,12 +24,12 @@ def documented(**constraints: object) -> msgspec.Meta:
 
 
 @dataclass(frozen=True)
-class Operation(Generic[_P, _R]):
+class Operation[**P, R]:
     """A declared operation, which the API serves as a POST request to `path` below `/api/v1`."""
 
     path: str
     role: Role  # This is the lowest role that may call it.
-    declaration: Callable[_P, _R]
+    declaration: Callable[P, R]
     is_heavy: bool = False  # It loads many records, so the API runs only a few of its kind at once.
 
     @property
@@ -67,7 +64,7 @@ class Operation(Generic[_P, _R]):
         return get_type_hints(self.declaration)["return"]
 
 
-def operation(path: str, role: Role, *, is_heavy: bool = False) -> Callable[[Callable[_P, _R]], Operation[_P, _R]]:
+def operation[**P, R](path: str, role: Role, *, is_heavy: bool = False) -> Callable[[Callable[P, R]], Operation[P, R]]:
     """Declare an operation with a function whose body is only its description for the OpenAPI document."""
     return lambda declaration: Operation(path, role, declaration, is_heavy)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -27,15 +27,13 @@ from finality.index.tables import changed_ms, place_of
 from finality.index.waiting_reasons import advice_on, with_pending_miss
 from finality.index.write_index import Change
 
-_Shown = TypeVar("_Shown", Job, ContractState)
-
 
 def job_of(row: Row) -> Job:
     """Return the list document of an index row."""
     return _job(row.run, row.place, row.partition, row.number)
 
 
-def with_excuse(job: _Shown, registry: Registry, run: StoredRun | None = None) -> _Shown:
+def with_excuse[Shown: (Job, ContractState)](job: Shown, registry: Registry, run: StoredRun | None = None) -> Shown:
     """Add the excuse to a job's document, if it has one. `run` identifies the attempt, if the key has several."""
     if excuse := registry.excuse_of(run) if run else registry.excuse(job.key, job.attempts):
         job.excuse = excuse_document(job.key, excuse)

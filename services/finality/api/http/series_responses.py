@@ -188,5 +188,5 @@ def _next_due(expect: Expect, runs: Sequence[RecentRun]) -> int | None:
 def _next_slot(expect: Expect, minute: int) -> int | None:
     try:
         return next(slots(expect, minute), None)
-    except (KeyError, ValueError):  # This machine does not know the time zone.
+    except KeyError, ValueError:  # This machine does not know the time zone.
         return None

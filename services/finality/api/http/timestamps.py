@@ -29,7 +29,7 @@ def moment(name: str, text: str | None) -> int | None:
         leap = second == "60"  # A leap second counts as the second before it.
         at = datetime.fromisoformat(f"{date}T{minute}{'59' if leap else second}{zone.upper().replace('Z', '+00:00')}")
         span = at - _EPOCH
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise UsageError(
             f"{name}: {text[:40]!r} is not a valid time; use a format such as 2026-03-10T14:00:00Z"
         ) from None

@@ -154,5 +154,6 @@ def _sees(principal: Principal, tenants: list[str]) -> bool:
 
 def _row(report: NodeReport, tenants: list[str], now: int) -> NodeRow:
     history = [NodeMinute(time_of_ms(point.at * 1000), *msgspec.structs.astuple(point)[1:]) for point in report.history]
-    changed = {"at": time_of_ms(report.at), "history": history, "tenants": tenants, "is_stale": report.is_stale(now)}
-    return NodeRow(**msgspec.structs.asdict(report) | changed)
+    fields = msgspec.structs.asdict(report)
+    fields.update(at=time_of_ms(report.at), history=history, tenants=tenants, is_stale=report.is_stale(now))
+    return NodeRow(**fields)

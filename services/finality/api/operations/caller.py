@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import wraps
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from finality.api.backend.backend import Backend
 from finality.api.caller_identity import Principal, Role
@@ -15,7 +15,6 @@ from finality.core.errors import Forbidden
 from finality.core.job_key import parse_job_key
 from finality.site.audit.actor import acting_as
 
-_F = TypeVar("_F", bound=Callable[..., Any])
 ShowProgress = Callable[[int, str], None]  # It takes the number of finished items, and the same in words.
 
 
@@ -83,7 +82,7 @@ class Caller:
             raise Forbidden(f"{what} concerns the whole site; use a token for all tenants")
 
 
-def requires(role: Role) -> Callable[[_F], _F]:
+def requires[F: Callable[..., Any]](role: Role) -> Callable[[F], F]:
     """Return a decorator that checks the caller's role, and attributes the operation's changes to it in the audit
     trail.
 
@@ -91,7 +90,7 @@ def requires(role: Role) -> Callable[[_F], _F]:
     outage.
     """
 
-    def decorate(function: _F) -> _F:
+    def decorate(function: F) -> F:
         @wraps(function)
         def checked(caller: Caller, backend: Backend, /, *args: Any, **kwargs: Any) -> Any:
             caller.require_role(role)
@@ -105,12 +104,12 @@ def requires(role: Role) -> Callable[[_F], _F]:
             finally:
                 backend.contracts.expire()
 
-        return cast(_F, checked)
+        return cast(F, checked)
 
     return decorate
 
 
-def implements(operation: Operation[..., Any]) -> Callable[[_F], _F]:
+def implements[F: Callable[..., Any]](operation: Operation[..., Any]) -> Callable[[F], F]:
     """Return a `requires` decorator with the role of a declared operation.
 
     The implementation may have additional keyword parameters, which the dashboard's routes use.

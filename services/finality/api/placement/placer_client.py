@@ -5,7 +5,6 @@ from __future__ import annotations
 import ssl
 import time
 from functools import lru_cache
-from typing import TypeVar
 
 import msgspec
 
@@ -19,7 +18,6 @@ from finality.outbound.proxy_and_tls import Route
 from finality.outbound.request import send
 from finality.settings import Context
 
-T = TypeVar("T")
 _TIMEOUT_S = 10.0
 _MAX_BYTES = 8 << 20
 _RECENT = 2_000  # decisions, of all tenants
@@ -59,7 +57,7 @@ class PlacerLink:
         self._topic = (KafkaSettings.of(context.site(site).kafka), Names.of(context.namespace))
         self._recent: tuple[float, list[Placement]] = (-_FRESH_S, [])
 
-    def ask(self, path: str, body: object, form: type[T]) -> T:
+    def ask[T](self, path: str, body: object, form: type[T]) -> T:
         """Send a POST request to the placer, and return its response decoded as `form`.
 
         Raises `UsageError`, `Failed` for a rejection, or `Retry` if the result is unknown.

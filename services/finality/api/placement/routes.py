@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
-from typing import Annotated, Any, TypeVar
+from typing import Annotated, Any
 
 import msgspec
 from litestar import Request, delete, get, post
@@ -21,7 +21,6 @@ from finality.core.errors import Failed
 from finality.features.placement.claim_documents import CLAIM_ID, ClaimAsked, ClaimGranted
 from finality.features.placement.decision_documents import Placement, Rebalancing, TenantQuota, ZoneUse, status_in
 
-T = TypeVar("T")
 Ask = Request[Any, Any, Any]
 _Id = Annotated[str, Parameter(description="The claim's ID.", pattern=CLAIM_ID)]
 _Limit = Annotated[int, Parameter(description="The most decisions to return.", ge=1, le=500)]
@@ -77,7 +76,7 @@ def placement_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
 
 
 def _claim_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    def ask(path: str, body: object, form: type[T]) -> T:
+    def ask[T](path: str, body: object, form: type[T]) -> T:
         if backend.placer is None:
             raise NotFoundException("placement is not enabled; add [placement] with enabled = true, and run the placer")
         try:

@@ -65,7 +65,7 @@ class SignedBundles:
         for algorithm in ("ES256", "RS256"):
             try:
                 return jwt.encode(claims, key, algorithm)
-            except (jwt.PyJWTError, ValueError, TypeError, AttributeError):
+            except jwt.PyJWTError, ValueError, TypeError, AttributeError:
                 continue
         raise UsageError(
             f"api.bundle_key_file {self._file} is not usable; it must hold an unencrypted private key in PEM format, "

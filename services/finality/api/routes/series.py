@@ -155,7 +155,7 @@ def series_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
 def _zone(name: str) -> ZoneInfo:
     try:
         return ZoneInfo(name)
-    except (KeyError, OSError, ValueError):
+    except KeyError, OSError, ValueError:
         return ZoneInfo("UTC")
 
 

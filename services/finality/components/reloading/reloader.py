@@ -295,7 +295,7 @@ class Reloader:
             try:
                 status = file.stat()
                 found.append((file, status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns))
-            except (OSError, ValueError):
+            except OSError, ValueError:
                 found.append(file)
         return found
 

@@ -30,7 +30,7 @@ class SiteFolder:
         """Whether the folder is still in its place."""
         try:
             return os.path.samestat(self._home.stat(), os.fstat(self._descriptor))
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return False
 
     def require_present(self) -> None:

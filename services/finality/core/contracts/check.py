@@ -12,7 +12,7 @@ from __future__ import annotations
 import re
 from difflib import get_close_matches
 from functools import cache
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 from msgspec import inspect
@@ -29,7 +29,6 @@ MAX_PREDICATES = 32_768  # bytes of all predicates as JSON; every entry repeats 
 MAX_FAULTS = 200  # Further errors are not listed.
 
 Place = tuple[str | int, ...]
-T = TypeVar("T")
 
 _FOREIGN_WORDS = {
     "CANCELED": "CANCELLED",
@@ -125,7 +124,7 @@ class Check:
             return None
         return msgspec.convert(clean, Document)
 
-    def shaped(self, tree: Any, kind: type[T]) -> T | None:
+    def shaped[T](self, tree: Any, kind: type[T]) -> T | None:
         """Validate a tree against another struct type and return the instance, or None if it has errors."""
         clean = self._value(inspect.type_info(kind), tree, ())
         return None if self.faults else msgspec.convert(clean, kind)

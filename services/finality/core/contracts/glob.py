@@ -1,6 +1,6 @@
 """Glob patterns for job names, which mean the same as in `fnmatch.fnmatchcase`.
 
-Since Python 3.11, `fnmatch` never backtracks over an earlier star, so matching a name of n characters costs at most n
+`fnmatch` never backtracks over an earlier star, so matching a name of n characters costs at most n
 times the pattern's length.
 """
 

@@ -16,7 +16,7 @@ PyYAML's C parser is used if it is available. The pure Python parser gives the s
 from __future__ import annotations
 
 import re
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import msgspec
 import yaml
@@ -27,7 +27,6 @@ from finality.core.contracts.contract import MAX_DOCUMENT, Contract, contract_of
 from finality.core.contracts.kubernetes_resources import TenantOf, is_ignored, is_list, own_document
 from finality.core.unusual_spaces import ODD_SPACES, name_of_space
 
-T = TypeVar("T")
 MAX_DEPTH = 16
 MAX_FILE = 16 * MAX_DOCUMENT  # bytes of a file with several contracts
 
@@ -95,7 +94,7 @@ def load_contracts(
     return _read(text, where, parser, tenant_of, single=False, skip_kind=skip_kind)
 
 
-def load_other(text: str, where: str, kind: type[T]) -> tuple[T | None, list[Fault]]:
+def load_other[T](text: str, where: str, kind: type[T]) -> tuple[T | None, list[Fault]]:
     """Load a document other than a contract as the struct `kind`, and return it with its errors."""
     reader = _Reader()
     check = Check(is_written=True)

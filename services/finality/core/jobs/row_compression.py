@@ -7,20 +7,14 @@ cached, so their format may change in any release. It also differs if Python was
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Generic, TypeVar
 
 import msgspec
 
 try:
-    from compression import zstd as packer  # type: ignore[import-not-found]  # Python 3.14, mostly
+    from compression import zstd as packer
 except ImportError:
-    try:
-        from backports import zstd as packer
-    except ImportError:
-        import zlib as packer
+    import zlib as packer  # type: ignore[no-redef]
 
-
-Rows = TypeVar("Rows")
 
 _compress: Callable[[bytes, int], bytes] = packer.compress
 _decompress: Callable[[bytes], bytes] = packer.decompress
@@ -28,7 +22,7 @@ _encode = msgspec.msgpack.Encoder().encode
 _LEVEL = 1  # the fastest level; it compresses such rows as well as slower ones
 
 
-class Packing(Generic[Rows]):
+class Packing[Rows]:
     """Packs and unpacks rows of one type."""
 
     def __init__(self, rows: type[Rows]) -> None:

@@ -213,7 +213,7 @@ def decode_log_record(value: bytes | None) -> LogRecord | None:
         return None
     try:
         return _decoder.decode(value)
-    except (msgspec.DecodeError, ValueError, RecursionError):
+    except msgspec.DecodeError, ValueError, RecursionError:
         return None
 
 
@@ -345,7 +345,7 @@ def _is_ordered(record: Leader, proof: EpochProof, stream: bytes) -> bool:
         return False
     try:
         control = _control_decoder.decode(entry)
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return False
     named = (control.kind, control.op, control.epoch, control.site, control.generation)
     return named == ("control", "epoch", record.epoch, record.site, record.generation)
@@ -430,7 +430,7 @@ def apply_control(entry: bytes, tip: LogTip) -> LogTip | str:
     """
     try:
         control = _control_decoder.decode(entry)
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return "CONTROL"
     if control.error:
         return tip

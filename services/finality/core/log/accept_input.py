@@ -158,7 +158,7 @@ def _accept_genesis(
         return "NO_GENESIS"
     try:
         first = _first_decoder.decode(value)
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return "NO_GENESIS"
     if copy is not None and copy.position != 1:
         return "COPY_GAP"

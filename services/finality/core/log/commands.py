@@ -80,7 +80,7 @@ def decode_command(value: bytes) -> CommandRecord | None:
         if _is_deep(value):
             return None
         command = _decoder.decode(value)
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         return None
     if command.op == "epoch":
         return command if read_epoch_command(value) is not None else None

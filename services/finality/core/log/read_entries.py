@@ -246,7 +246,7 @@ def leads_to(record: Record, stream: bytes, index: int, chain: bytes) -> list[Ce
         return []
     try:
         entries = entries_of(block, stream, record.offset)
-    except (ValueError, struct.error):
+    except ValueError, struct.error:
         return []  # The block is malformed or forged.
     return entries if entries and (entries[-1].number, entries[-1].chain) == (index, chain) else []
 

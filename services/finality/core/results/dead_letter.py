@@ -124,7 +124,7 @@ def is_event(value: bytes) -> bool:
     """
     try:
         return is_job_key(decode_event(value).job)
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         return False
 
 

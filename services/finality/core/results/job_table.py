@@ -146,7 +146,7 @@ def decode_checkpoint(text: bytes, stream: bytes) -> Checkpoint | None:
     """Decode a stored checkpoint. Return None if it is invalid, incomplete, or from another history than `stream`."""
     try:
         mark = _marks.decode(text)
-    except (msgspec.DecodeError, ValueError):
+    except msgspec.DecodeError, ValueError:
         return None
     return mark if mark.tip.stream == stream and mark.offset >= 0 else None
 
@@ -155,7 +155,7 @@ def is_being_begun(text: bytes, by: str) -> bool:
     """Whether the stored checkpoint shows that a writer other than `by` is still seeding the table."""
     try:
         mark = _marks.decode(text)
-    except (msgspec.DecodeError, ValueError):
+    except msgspec.DecodeError, ValueError:
         return False
     return mark.offset < 0 and mark.build != by
 
@@ -228,5 +228,5 @@ def read_row(text: bytes) -> tuple[tuple[int, ...] | None, LatestEntry] | None:
     try:
         offsets = None if places == MANY else tuple([int(place) for place in places.split(b",")])
         return offsets, _words.decode(b"[" + word)
-    except (msgspec.DecodeError, ValueError):
+    except msgspec.DecodeError, ValueError:
         return None

@@ -37,7 +37,7 @@ def events_of(record: Record, jobs: Container[str]) -> Iterator[Event]:
                 continue
             event = decode_event(value)
             check_event(event, key_is_known=True)
-        except (msgspec.MsgspecError, UnicodeDecodeError, Rejected):
+        except msgspec.MsgspecError, UnicodeDecodeError, Rejected:
             continue
         if not event.ends_children:
             yield event

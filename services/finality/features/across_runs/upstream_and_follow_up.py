@@ -56,7 +56,7 @@ def after_finding(
         return Finding("the start of this run is unknown", "", "UNKNOWN")
     try:
         upstream = _upstream(run, term.series, _same_period(run, term, zone), period_start(run, term, zone), history)
-    except (KeyError, OSError, ValueError):
+    except KeyError, OSError, ValueError:
         return Finding("the time zone is unknown to the validator", "", "UNKNOWN")
     has_ended = upstream is not None and upstream.phase in ENDED
     needed = run.time_ns

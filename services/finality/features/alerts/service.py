@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import wraps
 from threading import RLock
 from time import monotonic
-from typing import Concatenate, ParamSpec, TypeVar
+from typing import Concatenate
 
 from msgspec.structs import replace
 
@@ -68,13 +68,11 @@ _HANDOVER_S = 2.0
 _QUIET_PERIOD_S = 30.0
 _FOLLOW_MS = 5_000  # How often the live messages of open alerts are compared with their misses.
 _NOTHING = Backlog()
-_P = ParamSpec("_P")
-_T = TypeVar("_T")
 
 
-def _locked(method: Callable[Concatenate[Alerting, _P], _T]) -> Callable[Concatenate[Alerting, _P], _T]:
+def _locked[**P, T](method: Callable[Concatenate[Alerting, P], T]) -> Callable[Concatenate[Alerting, P], T]:
     @wraps(method)
-    def call(self: Alerting, /, *arguments: _P.args, **options: _P.kwargs) -> _T:
+    def call(self: Alerting, /, *arguments: P.args, **options: P.kwargs) -> T:
         with self.lock:
             return method(self, *arguments, **options)
 

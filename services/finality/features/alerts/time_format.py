@@ -47,7 +47,7 @@ def _time_text(time: Moment, zone: str) -> str:
     """The zone's abbreviation tells the two readings of a repeated hour apart. Some zones have only an offset."""
     try:
         local = datetime.fromisoformat(time.at).astimezone(ZoneInfo(zone) if zone else UTC)
-    except (ZoneInfoNotFoundError, OSError, OverflowError, ValueError):
+    except ZoneInfoNotFoundError, OSError, OverflowError, ValueError:
         return _time_text(time, "") if zone else _UNKNOWN
     date = f"{local:%Y-%m-%d} " if time.has_date else ""
     seconds = f":{local:%S}" if local.second else ""

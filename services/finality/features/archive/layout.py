@@ -238,7 +238,7 @@ class Track:
                     row = _lines.decode(line)
                     headers = [(name, _bytes(content)) for name, content in row.headers]
                     yield Record(self.partition, row.offset, _bytes(row.key), _bytes(row.value), headers, row.timestamp)
-        except (OSError, EOFError, zlib.error, ValueError):
+        except OSError, EOFError, zlib.error, ValueError:
             raise _damaged(self._store, f"{self.folder}/{file.name} is malformed") from None
 
 

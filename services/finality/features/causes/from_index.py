@@ -16,6 +16,6 @@ _AT_ONCE = 2_000
 @contextmanager
 def entries_of(jobs: IndexReader, query: JobQuery, most_s: float) -> Iterator[Iterator[StoredRun]]:
     """The latest entries of a query's jobs, newest first. Reading them for longer than `most_s` raises `Retry`."""
-    parts = cast("Generator[list[Row], None, None]", jobs.every(query._replace(order="time"), most_s, _AT_ONCE))
+    parts = cast("Generator[list[Row]]", jobs.every(query._replace(order="time"), most_s, _AT_ONCE))
     with closing(parts):  # This returns the connection to its pool, also if the reading ends early.
         yield (row.run for part in parts for row in part)

@@ -7,7 +7,7 @@ import re
 import time
 from base64 import b64encode
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import urlencode, urljoin, urlsplit
 
 import msgspec
@@ -33,7 +33,6 @@ _ADVICE = {
     403: "give the token read access",
     404: "check url and watch, and that the token has read access",
 }
-_T = TypeVar("_T")
 
 
 class NotFound(DependencyError):
@@ -77,11 +76,11 @@ class Api:
         # GitHub does not count a 304 against the rate limit. The other systems' URLs change with every window.
         self._kept = KeptPages() if options.kind == "github" else None
 
-    def get(self, path: str, query: Mapping[str, object], shape: type[_T]) -> _T:
+    def get[T](self, path: str, query: Mapping[str, object], shape: type[T]) -> T:
         """Fetch and decode one JSON document. Raises `DependencyError`."""
         return self._document(self._address(path, query), shape)[0]
 
-    def pages(self, path: str, query: Mapping[str, object], shape: type[_T]) -> Iterator[_T]:
+    def pages[T](self, path: str, query: Mapping[str, object], shape: type[T]) -> Iterator[T]:
         """Yield every page of a listing, following the Link header. Raises `DependencyError`."""
         url = self._address(path, query)
         for _ in range(MAX_PAGES):
@@ -102,7 +101,7 @@ class Api:
             raise DependencyError(f"{self.url} refers to a page outside that URL; set url to the server's public URL")
         return target
 
-    def _document(self, url: str, shape: type[_T]) -> tuple[_T, str]:
+    def _document[T](self, url: str, shape: type[T]) -> tuple[T, str]:
         """A document and its Link header."""
         body, links = self._body(url)
         try:

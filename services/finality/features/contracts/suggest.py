@@ -84,7 +84,7 @@ def zone_of(name: str) -> str:
     """The time zone that schedules should prefer. Raises `UsageError` for an unknown one."""
     try:
         return ZoneInfo(name or "UTC").key
-    except (ZoneInfoNotFoundError, ValueError, OSError):
+    except ZoneInfoNotFoundError, ValueError, OSError:
         raise UsageError(f"{name[:64]!r} is not a known time zone; use a name such as Europe/Zurich") from None
 
 

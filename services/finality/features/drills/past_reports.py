@@ -40,7 +40,7 @@ def _row_of(path: Path) -> dict[str, Any]:
         row |= {"at": document["began"], "scenario": document["scenario"]["name"]}
         row |= {"real": document["ground"]["real"]}
         return row | {name: _greatest([one[name] for one in takeovers]) for name in WATCHED}
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return row | dict.fromkeys(WATCHED)
 
 

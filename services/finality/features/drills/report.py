@@ -35,7 +35,7 @@ def new_folder(out: Path, name: str) -> Iterator[Path]:
     folder = out / f"{datetime.now(UTC):%Y%m%dT%H%M%S}-{name}"
     try:
         yield folder
-    except (BrokenPipeError, FileExistsError):  # The output was closed, or the folder belongs to another drill.
+    except BrokenPipeError, FileExistsError:  # The output was closed, or the folder belongs to another drill.
         raise
     except OSError as error:
         shutil.rmtree(folder, ignore_errors=True)

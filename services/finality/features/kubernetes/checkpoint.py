@@ -41,7 +41,7 @@ class Checkpoints:
         try:
             plain = zlib.decompressobj().decompress(b64decode(found["binaryData"]["checkpoint"]), _MAX_PLAIN_BYTES)
             return msgspec.json.decode(plain, type=Checkpoint)
-        except (KeyError, ValueError, zlib.error, msgspec.MsgspecError):
+        except KeyError, ValueError, zlib.error, msgspec.MsgspecError:
             return Checkpoint()
 
     def save(self, checkpoint: Checkpoint) -> None:

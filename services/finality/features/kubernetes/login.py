@@ -103,7 +103,7 @@ def login_of(kubeconfig: str, context: str) -> Login:
     except OSError as error:
         reason = f"{error.filename}: {error.strerror}" if error.filename else str(error)
         raise UsageError(f"the kubeconfig {path} cannot be used ({reason}); set kubernetes.kubeconfig") from None
-    except (yaml.YAMLError, ValueError, TypeError, AttributeError, RecursionError):
+    except yaml.YAMLError, ValueError, TypeError, AttributeError, RecursionError:
         raise UsageError(f"{path} is not a valid kubeconfig; check it with 'kubectl config view'") from None
     except KeyError as error:
         raise UsageError(f"the kubeconfig {path} has no {error.args[0]}; check kubernetes.context") from None

@@ -65,7 +65,7 @@ class Webhook:
                     asked = orjson.loads(self.rfile.read(size))
                     with lock:
                         response = review(asked["request"], options, contracts())
-                except (ValueError, KeyError, TypeError, AttributeError):
+                except ValueError, KeyError, TypeError, AttributeError:
                     self.send_error(400, "The body is not an AdmissionReview of at most 4 MiB")
                     return
                 body = orjson.dumps(

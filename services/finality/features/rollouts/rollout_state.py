@@ -112,7 +112,7 @@ class Ledger:
         try:
             new = compile_contract(bytes(command.document))
             plan = msgspec.json.decode(command.job, type=RolloutPlan)
-        except (ContractError, msgspec.DecodeError):
+        except ContractError, msgspec.DecodeError:
             return
         if stable is not None and stable.version != new.version:
             rollout = Rollout(

@@ -103,7 +103,7 @@ class OutputStore:
         """Read a file. One that a power cut has damaged is empty."""
         try:
             return msgspec.json.decode(files_at(self._options).get(file.path), type=Content)
-        except (msgspec.DecodeError, UnicodeDecodeError):
+        except msgspec.DecodeError, UnicodeDecodeError:
             return Content()
 
     def delete(self, file: OutputFile) -> None:

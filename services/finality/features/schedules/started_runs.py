@@ -16,7 +16,7 @@ import re
 from collections import Counter
 from collections.abc import Callable, Mapping
 from itertools import islice
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -41,8 +41,6 @@ _KEPT_OTHERS = 20_000  # jobs that a later name or series may bring under such a
 _DROPPED_AT_ONCE = 1_024
 _KEPT_STARTS = 4
 _REQUEST_ID = re.compile("[0-9a-f]{32}")
-Facts = TypeVar("Facts")
-Shared = TypeVar("Shared", bound=tuple[object, ...])
 _Identity = tuple[int, ...]
 
 _PACK_EVERY = 1_024
@@ -115,7 +113,7 @@ class _Row(msgspec.Struct, array_like=True, gc=False):
 _decode_row = msgspec.json.Decoder(_Row).decode
 
 
-class PackedRuns(Generic[Facts, Shared]):
+class PackedRuns[Facts, Shared: tuple[object, ...]]:
     """Stores the state of ended runs in compressed pages, by job key, because a further event for one is rare.
 
     As objects, they take 1.2 kB each, and fragment the heap so that the memory of an import is not returned. Each run
@@ -186,7 +184,7 @@ class BegunRuns:
             if said.ends_children or not all(map(is_time, filter(None, (said.start, said.at, said.end, said.slot)))):
                 return None  # The fold rejects an invalid time.
             known = self._selected(said, contracts, now_ns)
-        except (msgspec.MsgspecError, UnicodeDecodeError, Rejected):
+        except msgspec.MsgspecError, UnicodeDecodeError, Rejected:
             return None
         begun = self._begun(known, said, arrived, now_ns)
         if known.end and self._known.pop(said.job, None) is not None:

@@ -33,6 +33,6 @@ def _open_pauses(contract: Contract, now_ns: int) -> dict[int, int]:
         return {}
     try:
         starts = [local_time(pause.start, ZoneInfo(expect.zone), "pauses") for pause in expect.pauses]
-    except (KeyError, OSError, ValueError, ScheduleError):  # This machine does not know the time zone.
+    except KeyError, OSError, ValueError, ScheduleError:  # This machine does not know the time zone.
         return {}
     return {number: start for number, start in enumerate(starts) if start <= now_ns and not expect.pauses[number].until}

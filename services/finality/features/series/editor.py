@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from collections.abc import Collection as Items
 from secrets import token_hex
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 from msgspec.structs import replace
 
@@ -53,7 +53,6 @@ from finality.site.audit.actor import actor
 from finality.site.audit.changes import Change, change_of
 from finality.site.audit.stored_changes import AUDIT
 
-_T = TypeVar("_T")
 _MAX_REASON = 200
 _MAX_BREAKS = 20
 _MAX_RETIRED_MEMBERS = 100
@@ -341,11 +340,11 @@ class Editor:
             EXCUSES, {job: new}, self._change("excuse", parse_job_key(job).tenant, job.partition("/")[2], *shown)
         )
 
-    def _stored(self, kind: Collection[_T], tenant: str, key: str) -> _T | None:
+    def _stored[T](self, kind: Collection[T], tenant: str, key: str) -> T | None:
         return kind.get(self._registry.notes, series_id(tenant, key), self._registry.now_ns())
 
-    def _store_series(
-        self, kind: Collection[_T], tenant: str, name: str, records: Mapping[str, _T | None], *shown: Mapping[str, Any]
+    def _store_series[T](
+        self, kind: Collection[T], tenant: str, name: str, records: Mapping[str, T | None], *shown: Mapping[str, Any]
     ) -> None:
         change = self._change("series", tenant, name, *[{"name": name, **fields} for fields in shown])
         self._store(kind, {series_id(tenant, key): record for key, record in records.items()}, change)
@@ -354,7 +353,7 @@ class Editor:
         subject = {"kind": kind, "tenant": tenant, "name": name}
         return change_of(*shown, id=token_hex(8), at=self._now_ms, by=actor(), comment=self._reason, **subject)
 
-    def _store(self, kind: Collection[_T], records: Mapping[str, _T | None], change: Change) -> None:
+    def _store[T](self, kind: Collection[T], records: Mapping[str, T | None], change: Change) -> None:
         notes = self._registry.notes
         now_ns = self._registry.now_ns()
         try:
@@ -364,7 +363,7 @@ class Editor:
             raise
         AUDIT.put(notes, change.id, change, now_ns, via=self._via)
 
-    def _write(self, kind: Collection[_T], records: Mapping[str, _T | None]) -> None:
+    def _write[T](self, kind: Collection[T], records: Mapping[str, T | None]) -> None:
         notes = self._registry.notes
         now_ns = self._registry.now_ns()
         for ident, new in records.items():

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import TypeVar
 
 from finality.core.contracts.contract import Contract
 from finality.core.job_key import parse_job_key
@@ -31,7 +30,6 @@ from finality.index.series_queries import first_runs_after
 from finality.index.tables import changed_ms
 from finality.index.timeline.records import MissFacts
 
-_T = TypeVar("_T")
 _SKEW_MS = 3_600_000  # The clock of a job may be this far ahead. A key is remembered for much longer.
 
 
@@ -65,7 +63,7 @@ class Registry:
             found = Settings(tenant, name, found.fields | one.fields, found.labels | one.labels)
         return found
 
-    def stored(self, kind: Collection[_T], tenant: str, name: str) -> list[_T]:
+    def stored[T](self, kind: Collection[T], tenant: str, name: str) -> list[T]:
         """Return the records of one kind under all names of a series. That of the current name comes last."""
         found = (kind.get(self.notes, series_id(tenant, key), self.now_ns()) for key in self.aliases.keys(tenant, name))
         return [one for one in found if one is not None]

@@ -115,7 +115,7 @@ class Indexer:
         """Index a few log records. Raises `DependencyError`, and can be retried."""
         try:
             return self._advance()
-        except (IndexUnusable, LeaseLost):
+        except IndexUnusable, LeaseLost:
             self._stop_reading()
             self._is_prepared = False
             raise

@@ -110,7 +110,7 @@ def _is_closed(settings: KafkaSettings, errors: Container[int]) -> bool:
         urls = [urlsplit("//" + server.strip().rpartition("://")[2]) for server in settings.servers.split(",")]
         found = [socket.getaddrinfo(url.hostname, url.port or _DEFAULT_PORT, type=socket.SOCK_STREAM) for url in urls]
         return all(_closes(family, address) for rows in found for family, *_, address in rows)
-    except (OSError, ValueError):  # This includes the timeout of a server that is waiting for a request.
+    except OSError, ValueError:  # This includes the timeout of a server that is waiting for a request.
         return False
 
 

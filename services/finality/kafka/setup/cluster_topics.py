@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from time import monotonic, sleep
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from confluent_kafka import KafkaError, KafkaException, TopicCollection
 from confluent_kafka.admin import (  # type: ignore[attr-defined]
@@ -40,7 +40,6 @@ from finality.kafka.setup.topic_plan import (
 
 _REFUSED = (KafkaError.INVALID_CONFIG, KafkaError.POLICY_VIOLATION, KafkaError.INVALID_REQUEST)
 _BUSY_FACTOR = 4
-_T = TypeVar("_T")
 
 
 class KafkaSite(NamedTuple):
@@ -98,7 +97,7 @@ def create_missing(admin: AdminClient, site: KafkaSite, plans: list[TopicPlan], 
     return created
 
 
-def once_ready(query: Callable[[], _T], timeout_s: float) -> _T:
+def once_ready[T](query: Callable[[], T], timeout_s: float) -> T:
     """Run a query about a topic that was just created or seen, and wait out the brokers' passing errors.
 
     A broker has `timeout_s` to learn of the topic, and four times as long to start serving it. After that, this

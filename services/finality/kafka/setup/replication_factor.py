@@ -34,5 +34,5 @@ def copies_of(admin: AdminClient, settings: KafkaSettings, timeout_s: float) -> 
             "default.replication.factor"
         ]
         return max(len(known), int(default.value))
-    except (FinalityError, KeyError, TypeError, ValueError):  # Managed clusters hide these settings.
+    except FinalityError, KeyError, TypeError, ValueError:  # Managed clusters hide these settings.
         return CLUSTERS_OWN

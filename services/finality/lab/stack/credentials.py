@@ -28,7 +28,7 @@ def password_of(home: Path) -> str:
     path = home / _FILE
     try:
         password = path.read_bytes().strip()
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return ""
     except OSError as error:
         raise UsageError(f"{path} cannot be read: {error.strerror}; run the command as its owner") from None

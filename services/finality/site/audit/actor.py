@@ -44,5 +44,5 @@ def actor_headers() -> tuple[tuple[str, bytes], ...]:
 def _user() -> str:
     try:
         return os.environ.get("SUDO_USER") or getpass.getuser()
-    except (KeyError, OSError):  # A container's user may have no name.
+    except KeyError, OSError:  # A container's user may have no name.
         return f"uid {os.getuid()}"

@@ -127,7 +127,7 @@ def _opening_in(records: Iterable[Record], stream: bytes, epoch: int) -> Opening
 def _entries(block: Block, stream: bytes, offset: int) -> list[CertifiedEntry]:
     try:
         return entries_of(block, stream, offset)
-    except (ValueError, struct.error):
+    except ValueError, struct.error:
         return []  # The block is malformed or forged.
 
 

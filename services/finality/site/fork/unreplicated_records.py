@@ -127,7 +127,7 @@ def _orphan_of(record: Record, counted: bool) -> Orphan | None:
 def _job_of(value: bytes) -> str:
     try:
         return _job_decoder.decode(value).job
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         return ""
 
 

@@ -49,7 +49,7 @@ class Table:
         self._encoding = spec.csv.encoding or "utf-8"
         try:
             is_usable = _ASCII.decode(self._encoding) == _ASCII.decode()
-        except (LookupError, ValueError):
+        except LookupError, ValueError:
             is_usable = False
         if not is_usable:
             raise ValueError("is not a supported encoding; use one such as cp1252, or remove it for UTF-8 and UTF-16")

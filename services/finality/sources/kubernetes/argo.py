@@ -20,7 +20,6 @@ Source: Argo Workflows `pkg/apis/workflow/v1alpha1/workflow_types.go`.
 from __future__ import annotations
 
 import base64
-import sys
 import zlib
 from collections.abc import Iterator
 
@@ -93,7 +92,7 @@ def nodes_of(box: JsonObject) -> tuple[list[Node], list[str]]:
     if not rows and text_at(status, "compressedNodes"):
         try:
             rows = json_object(_unpacked(base64.b64decode(text_at(status, "compressedNodes"), validate=True)))
-        except (Rejected, ValueError, zlib.error):
+        except Rejected, ValueError, zlib.error:
             unknown.append("nodes:unreadable")
     elif not rows and text_at(status, "offloadNodeStatusVersion"):
         unknown.append("nodes:offloaded")
@@ -150,11 +149,8 @@ def _unpacked(packed: bytes) -> bytes:
     if not packed.startswith(_ZSTD):
         return zlib.decompressobj(wbits=31).decompress(packed, MAX_BYTES + 1)
     try:
-        if sys.version_info >= (3, 14):
-            from compression import zstd
-        else:
-            from backports import zstd
-    except ImportError as error:  # Python 3.14 can be built without it.
+        from compression import zstd
+    except ImportError as error:  # Python can be built without it.
         raise ValueError(error) from None
     try:
         return zstd.ZstdDecompressor().decompress(packed, MAX_BYTES + 1)

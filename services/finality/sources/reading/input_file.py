@@ -220,10 +220,8 @@ def _from_gzip(path: Path, packed: IO[bytes]) -> Iterator[bytes]:
 
 
 def _from_zstd(path: Path, packed: IO[bytes]) -> Iterator[bytes]:
-    if sys.version_info >= (3, 14):
-        from compression import zstd
-    else:
-        from backports import zstd
+    from compression import zstd  # Python can be built without it, and other files do not need it.
+
     unpacked = zstd.ZstdFile(packed)
     try:
         while piece := unpacked.read1(_CHUNK):

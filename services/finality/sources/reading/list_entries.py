@@ -20,7 +20,7 @@ def first_members(value: bytes) -> Members:
     while value[:64].lstrip()[:1] == b"[":
         try:
             value = bytes(_page.decode(value)[0])
-        except (msgspec.DecodeError, RecursionError, UnicodeDecodeError, IndexError):
+        except msgspec.DecodeError, RecursionError, UnicodeDecodeError, IndexError:
             break
     return members(value)
 

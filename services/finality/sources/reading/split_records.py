@@ -196,7 +196,7 @@ def _no_end(file: InputFile, most: int) -> str:
 def _is_json(value: bytes) -> bool:
     try:
         _any.decode(value)
-    except (msgspec.DecodeError, RecursionError, UnicodeDecodeError):
+    except msgspec.DecodeError, RecursionError, UnicodeDecodeError:
         return False
     return True
 
@@ -204,7 +204,7 @@ def _is_json(value: bytes) -> bool:
 def _array_of(value: bytes) -> list[msgspec.Raw] | None:
     try:
         return _array.decode(value)
-    except (msgspec.DecodeError, RecursionError, UnicodeDecodeError):
+    except msgspec.DecodeError, RecursionError, UnicodeDecodeError:
         return None
 
 
@@ -258,7 +258,7 @@ def _shortened(field: msgspec.Raw, most: int) -> msgspec.Raw | None:
         return field
     try:
         members = _object.decode(field)
-    except (msgspec.DecodeError, RecursionError, UnicodeDecodeError):
+    except msgspec.DecodeError, RecursionError, UnicodeDecodeError:
         return None
     sizes = {name: len(name) + len(memoryview(value)) for name, value in members.items()}
     names = sorted(sizes, key=sizes.__getitem__)
@@ -271,7 +271,7 @@ def _entries(reading: Reading, pages: Sequence[str], lists: Sequence[str]) -> It
     """Yield one record per entry of the document's list, or the document itself if there is nothing to split."""
     try:
         box: dict[str, Any] = _object.decode(reading.value)
-    except (msgspec.DecodeError, RecursionError, UnicodeDecodeError):
+    except msgspec.DecodeError, RecursionError, UnicodeDecodeError:
         box = {}
     name = next((name for name in (*pages, *lists) if bytes(memoryview(box.get(name, b""))[:1]) == b"["), "")
     entries = _array.decode(box.pop(name)) if name else []

@@ -43,7 +43,7 @@ def zone_of(name: str) -> tzinfo | None:
         return UTC
     try:
         return ZoneInfo(name)
-    except (ZoneInfoNotFoundError, ValueError, OSError):
+    except ZoneInfoNotFoundError, ValueError, OSError:
         raise UsageError(f"zone {name!r}: not in the time zone database; use a name like Europe/Berlin") from None
 
 

@@ -59,7 +59,7 @@ class Members:
         if type(value) is msgspec.Raw:
             try:
                 value = _text.decode(value)
-            except (msgspec.DecodeError, UnicodeDecodeError):
+            except msgspec.DecodeError, UnicodeDecodeError:
                 return ""
         return value if type(value) is str else ""
 
@@ -86,7 +86,7 @@ def members(value: bytes) -> Members:
 def _open(value: Any) -> dict[str, Any]:
     try:
         return _object.decode(value)
-    except (msgspec.DecodeError, RecursionError, UnicodeDecodeError):
+    except msgspec.DecodeError, RecursionError, UnicodeDecodeError:
         return {}
 
 

@@ -76,7 +76,7 @@ def row_of(record: dict[str, Any]) -> dict[str, str] | None:
 def _is_whole(value: bytes) -> bool:
     try:
         _object.decode(value)
-    except (msgspec.DecodeError, RecursionError, UnicodeDecodeError):
+    except msgspec.DecodeError, RecursionError, UnicodeDecodeError:
         return False
     return True
 
@@ -92,7 +92,7 @@ def _split(lines: list[Reading]) -> Iterator[Reading]:
             return
         try:
             _, end = _scan(text, place)
-        except (JSONDecodeError, RecursionError):
+        except JSONDecodeError, RecursionError:
             end = text.find("\n", place)
             end = len(text) if end < 0 else end
         yield lines[0]._replace(value=text[place:end].encode("utf-8", "surrogateescape"))

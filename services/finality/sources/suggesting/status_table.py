@@ -34,7 +34,7 @@ def status_table(source: Declared, samples: Sequence[dict[str, Any]], has_unread
         for (word, phase), count in counts.most_common(_MAX_ROWS)
     ]
     widths = [max(map(len, column)) for column in zip(_TITLES, *rows, strict=True)]
-    lines = [f"#   {'  '.join(map(str.ljust, row, widths))}".rstrip() for row in (_TITLES, *rows)]
+    lines = [f"#   {'  '.join(map(str.ljust, row, widths, strict=False))}".rstrip() for row in (_TITLES, *rows)]
     if len(counts) > _MAX_ROWS:
         lines.append(f"#   and {len(counts) - _MAX_ROWS:,} more")
     has_failure = has_unread_failure or any(phase == "FAILED" for _, phase in counts)

@@ -80,6 +80,6 @@ class Commands:
                 isinstance(site, str) for site in (*self.sites, self.first[0])
             ):
                 raise ValueError
-        except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+        except ValueError, KeyError, TypeError, AttributeError, RecursionError:
             raise Failed(f"{name}: its first record is not a genesis") from None
         self.genesis = value

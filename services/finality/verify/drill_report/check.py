@@ -68,7 +68,7 @@ def check_report(folder: Path, key: str) -> dict[str, Any]:
 def _read(path: Path, packed: bytes) -> dict[str, Any]:
     try:
         report = json.loads(packed)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise UsageError(f"{path} is not valid JSON") from None
     if not isinstance(report, dict) or report.get("format") not in (1, 2):
         raise UsageError(f"{path} is not a drill report in format 1 or 2")

@@ -48,7 +48,7 @@ class Journal:
         for number, line in enumerate(folder.rows(JOURNAL), 1):
             try:
                 self._read(line)
-            except (KeyError, TypeError, ValueError, AttributeError):
+            except KeyError, TypeError, ValueError, AttributeError:
                 raise Failed(f"{JOURNAL}, line {number}: is not a valid journal line") from None
         self.faults.sort()
         if self.began < 0 or self.ended < self.began:

@@ -345,7 +345,7 @@ def _resumed_refolds(folder: Folder, genesis: bytes, home: Home, since: Sequence
             refold.resume(items, index, bytes.fromhex(chain), place.input)
             if sorted(refold.state_items()) != sorted(items):
                 raise ValueError
-        except (StopIteration, ValueError, TypeError, LookupError, AttributeError):
+        except StopIteration, ValueError, TypeError, LookupError, AttributeError:
             raise Failed(f"{name} does not hold a valid state of partition {partition}") from None
         refold.follow(LogWalk(place.log, home, place.log_records))
         refold.first = place.log.index + 1  # Earlier entries are covered by the chain values of the later ones.

@@ -93,14 +93,14 @@ class Folder:
                 for number in count(1):
                     try:
                         line = lines.readline(MAX_LINE_BYTES + 1)
-                    except (OSError, EOFError, zlib.error):
+                    except OSError, EOFError, zlib.error:
                         raise Failed(f"{name}, line {number}: cannot be decompressed") from None
                     if not line:
                         return
                     self._count(name, number, len(line))
                     try:
                         row = json.loads(line)
-                    except (ValueError, RecursionError):
+                    except ValueError, RecursionError:
                         raise Failed(f"{name}, line {number}: is not valid JSON") from None
                     yield row
 

@@ -39,7 +39,7 @@ def records(folder: Folder, name: str) -> Iterator[Record]:
                 raise ValueError
             pairs = [(_name(title), _bytes(content)) for title, content in headers]
             record = Record(partition, offset, timestamp, _bytes(key), _bytes(value), pairs)
-        except (ValueError, TypeError, AttributeError):
+        except ValueError, TypeError, AttributeError:
             wanted = "[partition, offset, timestamp, key, value, headers]"
             raise Failed(f"{name}, line {number}: is not a record {wanted}") from None
         if (partition, offset) <= last:

@@ -102,7 +102,7 @@ def _entries(value: bytes) -> list[tuple[int, int, bytes]]:
     try:
         rows = json.loads(value)["entries"]
         return [(int(row[0]), int(row[1]), _canonical(row[2])) for row in rows]
-    except (ValueError, KeyError, TypeError, IndexError):
+    except ValueError, KeyError, TypeError, IndexError:
         return []
 
 

@@ -206,7 +206,7 @@ def entry_rows(value: bytes) -> tuple[bytes, list[tuple[int, int, bytes]]] | Non
             if after != "],":
                 break
             at = end + 2
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         pass
     return None
 

@@ -154,13 +154,13 @@ def _is_consistent(value: bytes | None, block: dict[str, Any], stream: bytes) ->
     try:
         anybody = (("", {row[0]: "" for row in block["voters"]}, 0),)
         return not isinstance(accept_log(value, _log_before(block, stream, anybody, ("", 0)), ("", 0), False), str)
-    except (LookupError, TypeError, ValueError, OverflowError):
+    except LookupError, TypeError, ValueError, OverflowError:
         return False
 
 
 def _document(value: bytes | None) -> dict[str, Any]:
     try:
         document = json.loads(value or b"")
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
     return document if isinstance(document, dict) else {}

@@ -6,7 +6,6 @@ import subprocess
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 
 from stand_in_api import StandInApi
 
@@ -15,7 +14,6 @@ SETTINGS = Path("/etc/finality/agent.env")
 SOCKET = Path("/run/finality-agent/agent.sock")
 CGROUPS = Path("/sys/fs/cgroup")
 MB = 1 << 20
-_Found = TypeVar("_Found")
 
 
 def run(*command: str) -> str:
@@ -24,7 +22,7 @@ def run(*command: str) -> str:
     return done.stdout.strip()
 
 
-def until(ask: Callable[[], _Found], what: str) -> _Found:
+def until[Found](ask: Callable[[], Found], what: str) -> Found:
     deadline = time.monotonic() + 90
     while not (found := ask()):
         assert time.monotonic() < deadline, f"gave up waiting for {what}"

@@ -153,7 +153,7 @@ def is_gone(ident: str) -> bool:
     """No such process, or one that nobody has asked about yet."""
     try:
         return Path(f"/proc/{ident}/stat").read_text().rpartition(")")[2].split()[0] == "Z"
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return True
 
 

@@ -199,7 +199,7 @@ def test_a_path_that_lacks_the_wrapper_is_extended(tmp_path, setting, advised):
 def test_cr_line_ends_are_read_with_a_note(tmp_path, ends):
     lines = ("# jobs", "CRON_TZ=Asia/Tokyo", "0 2 * * * dump", "@daily load", "0 4 * * * tr -d '\r' < a > b")
     expected = [one.text for one in suggested(tmp_path, *lines)]
-    (tmp_path / "tab").write_bytes("".join(map(str.__add__, lines, ends)).encode())
+    (tmp_path / "tab").write_bytes("".join(map(str.__add__, lines, ends, strict=False)).encode())
     found = suggest_from_crontab(tmp_path / "tab", "default", "UTC")
     assert len(expected) == 2
     assert [one.text for one in found.contracts] == expected

@@ -162,7 +162,7 @@ def test_both_implementations_read_the_new_fields_alike():
             try:
                 found = read(text, version)
                 yield found.version, found.expected
-            except (ValueError, UsageError):
+            except ValueError, UsageError:
                 yield None
 
     specs = [

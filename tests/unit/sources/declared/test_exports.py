@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import gzip
-import sys
 from pathlib import Path
 
 import pytest
@@ -85,10 +84,8 @@ def test_json_behind_a_schema_registry_header_is_detected(tmp_path: Path, schema
 
 
 def test_a_zstd_file_is_read_and_a_zstd_bomb_is_not(tmp_path: Path) -> None:
-    if sys.version_info >= (3, 14):
-        from compression import zstd
-    else:
-        from backports import zstd
+    from compression import zstd
+
     assert len(read(tmp_path, zstd.compress(TABLE.encode()))[0]) == 2
     with pytest.raises(UsageError, match="compression bomb"):
         read(tmp_path, zstd.compress(b"\n" * (8 << 20)) * 1000)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import gzip
 import json
-import sys
 import time
+from compression import zstd
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -29,11 +29,6 @@ from finality.sources.reading.payload import (
     read_lines,
 )
 from support.histories.fuzz import FUZZ
-
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
 
 JSON = st.recursive(
     st.none()

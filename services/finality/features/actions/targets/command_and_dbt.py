@@ -76,7 +76,7 @@ def _require_failure(folder: Path, means: ExecutionContext) -> None:
     """
     try:
         last = msgspec.json.decode((folder / "run_results.json").read_bytes(), type=_Results)
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return  # dbt finds the file elsewhere, or reports the error itself.
     if all(node.status in _NOT_RETRIED for node in last.results):
         raise Refused("the project's last dbt command left nothing to retry")

@@ -109,7 +109,7 @@ class SlackBot:
 def _read(body: bytes) -> Answer:
     try:
         response = msgspec.json.decode(body, type=_Response)
-    except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError):
+    except msgspec.MsgspecError, UnicodeDecodeError, RecursionError:
         return Answer(0, "the response did not come from Slack's Web API")
     if not response.ok and response.error == "team_not_found":
         return Answer(200, f"{response.error} ({NEEDS_ID})", arrived=False)

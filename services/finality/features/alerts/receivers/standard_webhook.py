@@ -37,7 +37,7 @@ class StandardWebhook:
         self._text = secret
         try:
             self._secret = b64decode(secret.removeprefix(_PREFIX), validate=True)
-        except (Error, ValueError):
+        except Error, ValueError:
             self._secret = b""
         if not secret.startswith(_PREFIX) or len(self._secret) not in _SECRET:
             raise UsageError(f"a webhook key must be {_PREFIX} followed by 24 to 64 random bytes in base64")

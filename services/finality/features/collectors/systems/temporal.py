@@ -14,7 +14,7 @@ import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import quote
 
 import msgspec
@@ -85,9 +85,6 @@ class _History(_Paged, kw_only=True):
     history: _Events
 
 
-_P = TypeVar("_P", bound=_Paged)
-
-
 class Temporal:
     """Polls Temporal; see `System`. It reports a run when it starts and when it closes."""
 
@@ -124,7 +121,7 @@ class Temporal:
                 return [] if is_waiting and not predecessor_of(started) else [_fitted(events)]
         return [] if is_waiting and row.backoff_ns >= 10**9 else [_summary(row)]
 
-    def _pages(self, path: str, query: Mapping[str, object], shape: type[_P]) -> Iterator[_P]:
+    def _pages[P: _Paged](self, path: str, query: Mapping[str, object], shape: type[P]) -> Iterator[P]:
         token: dict[str, str] = {}
         for _ in range(MAX_PAGES):
             page = self._api.get(path, {**query, **token}, shape)

@@ -42,7 +42,7 @@ class Registered(msgspec.Struct, frozen=True):
         where = f"the interface of source {self.tenant}/{self.source}"
         try:
             return parse(zlib.decompressobj().decompress(b64decode(self.packed), MAX_BYTES).decode(), where)
-        except (ValueError, zlib.error):
+        except ValueError, zlib.error:
             raise UsageError(f"{where} is damaged; add it again") from None
 
 

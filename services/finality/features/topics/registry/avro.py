@@ -29,7 +29,7 @@ _NEEDED = ("type", "name", "namespace", "fields", "symbols", "items", "values", 
 def _convert(read: Callable[..., object], raw: object, *schemas: object) -> object:
     try:
         return read(raw, *schemas)
-    except (ArithmeticError, LookupError, OSError, TypeError, ValueError):
+    except ArithmeticError, LookupError, OSError, TypeError, ValueError:
         return raw
 
 

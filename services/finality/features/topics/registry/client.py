@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from base64 import b64encode
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 from urllib.parse import quote, urlencode
 
 import msgspec
@@ -22,7 +22,6 @@ _MAX_REFERENCES = 100
 _MAX_ID = 2**31 - 1  # A registry stores its numbers as signed 32-bit integers.
 _NOT_FOUND = (40401, 40402, 40403)  # no such subject, version or schema
 _REFUSALS = (400, 404, 405, 422)
-_T = TypeVar("_T")
 _ACCEPT = "application/vnd.schemaregistry.v1+json, application/json"
 
 
@@ -159,10 +158,10 @@ class RegistryClient:
         )
 
 
-def _decoded(response: Response, kind: type[_T]) -> _T | None:
+def _decoded[T](response: Response, kind: type[T]) -> T | None:
     try:
         return msgspec.json.decode(response.body, type=kind)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         return None
 
 

@@ -86,7 +86,7 @@ class Decoder:
                 avro = avro_decoder(schema)
                 return lambda rest, payload: avro(rest if payload is None else payload)
             protobuf = protobuf_decoder(schema)
-        except (Rejected, Retry):
+        except Rejected, Retry:
             raise
         except Exception as error:  # The libraries raise many types for an invalid schema.
             raise Rejected("BAD_SCHEMA", f"schema {ident} is invalid ({type(error).__name__})") from None

@@ -118,7 +118,7 @@ def _serialized(name: str, text: str) -> Any:
     """The descriptor in a schema that is not `.proto` text, or None."""
     try:
         file = descriptor_pb2.FileDescriptorProto.FromString(b64decode(text, validate=True))
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         return None
     file.name = name
     return file

@@ -54,7 +54,7 @@ def _expiry(run: StoredRun) -> int:
     try:
         limit = run.limit_of("deadline")
         expired = run.time_ns - max(parse_duration(run.actual["deadline"]) - limit, 0)
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return 0
     is_first_attempt = (run.attempts or 1) == 1 and not run.reruns
     # The timer may have fired late.

@@ -50,7 +50,7 @@ def _of_the_wheel() -> Path | None:
 def _major(java: Path) -> int:
     try:
         done = subprocess.run([java, "-version"], capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return 0
     match = _VERSION.search(done.stderr + done.stdout)
     return int(match.group(1)) if match else 0
