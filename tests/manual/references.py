@@ -162,7 +162,7 @@ def _argument_name(argument: Any) -> str:
 
 
 def _option_name(option: Any) -> str:
-    kind = option.bare_type().removeprefix("list[").removesuffix("]")
+    kind = option.bare_type().removeprefix("list[").removesuffix("]").removeprefix("pathlib.")
     value = "" if option.is_flag else f" {option.metavar or _VALUE_NAMES.get(kind, 'VALUE')}"
     return ", ".join(f"`{name}{value}`" for name in (*option.opts, *option.secondary_opts))
 

@@ -38,7 +38,7 @@ class LoopbackIssuer:
         usual = {"iss": self.address, "aud": "finality", "sub": "ada", "exp": int(time.time()) + 3600}
         (name, key), *_ = self._keys.items()
         payload = {name: value for name, value in {**usual, **claims}.items() if value is not None}
-        return jwt.encode(payload, key, "ES256", {"kid": name})
+        return jwt.encode(payload, jwt.Key.load(key, "ES256"), "ES256", {"kid": name})
 
     def sign_in(self, address: str, **claims: Any) -> tuple[str, str]:
         """Sign a user in at the URL that the browser was redirected to. Return the code and the state."""

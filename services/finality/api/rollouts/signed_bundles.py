@@ -64,7 +64,7 @@ class SignedBundles:
     def _sign(self, key: bytes, claims: dict[str, Any]) -> str:
         for algorithm in ("ES256", "RS256"):
             try:
-                return jwt.encode(claims, key, algorithm)
+                return jwt.encode(claims, jwt.Key.load(key, algorithm), algorithm)
             except jwt.PyJWTError, ValueError, TypeError, AttributeError:
                 continue
         raise UsageError(

@@ -23,9 +23,10 @@ def lenient_value(value: bytes, why: str) -> Any:
     """Parse one document. `why` is the strict parser's error message. Raises `Rejected`."""
     try:
         return json.loads(decode_record(value), object_pairs_hook=unique, parse_int=_whole)
-    except RecursionError:
-        raise Rejected("TOO_DEEP", f"more than {MAX_DEPTH} levels") from None
-    except ValueError:
+    except (ValueError, RecursionError) as error:
+        # The depth at which `json` gives up depends on the size of the stack, and the code must not.
+        if isinstance(error, RecursionError) or why.startswith("depth limit exceeded"):
+            raise Rejected("TOO_DEEP", f"more than {MAX_DEPTH} levels") from None
         _refuse(value, why)
 
 

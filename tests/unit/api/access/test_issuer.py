@@ -75,7 +75,7 @@ def test_unsigned_or_wrongly_signed_token_is_rejected(there: LoopbackIssuer) -> 
     assert issuer.guest(there.token(**CLAIMS)) is None
     assert issuer.guest(jwt.encode(claims, None, "none", {"kid": "first"})) is None
     public = there.answer("/keys")["keys"][0]["x"]
-    assert issuer.guest(jwt.encode(claims, public.ljust(32), "HS256", {"kid": "first"})) is None
+    assert issuer.guest(jwt.encode(claims, jwt.Key.load(public.ljust(32), "HS256"), "HS256", {"kid": "first"})) is None
     assert issuer.guest("a.b.c") is None
 
 

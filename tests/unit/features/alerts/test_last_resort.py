@@ -43,5 +43,5 @@ def test_who_gets_system_alerts(receivers, expected):
 )
 def test_the_warning_names_what_nobody_would_be_told(receivers, lacks_misses, lacks_system):
     warning = who_is_not_told(receivers)
-    assert ("a miss" in warning) == lacks_misses
+    assert ("a failed job" in warning) == lacks_misses
     assert ("own failure" in warning) == lacks_system

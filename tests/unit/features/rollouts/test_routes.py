@@ -97,7 +97,8 @@ def test_a_bundle_is_cached_until_its_key_changes_and_is_hidden_from_other_tenan
     public = write_key(api.key_file)
     with tarfile.open(fileobj=io.BytesIO(api.get(path, headers=known).content)) as archive:
         (token,) = json.load(archive.extractfile(".signatures.json"))["signatures"]
-    assert {row["name"] for row in jwt.decode(token, public, ["ES256"])["files"]} == {".manifest", "data.json"}
+    signed = jwt.decode(token, jwt.Key.load(public, "ES256"), ["ES256"])
+    assert {row["name"] for row in signed["files"]} == {".manifest", "data.json"}
 
 
 def test_a_repeated_acknowledgement_is_not_stored_again(api):

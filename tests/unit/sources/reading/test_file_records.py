@@ -104,7 +104,7 @@ def test_unsupported_compression_error_suggests_unpack_command(tmp_path, pack, c
         (b"\n \n", "the file is empty"),
         (b"<!DOCTYPE html><html>sign in</html>", "the address of the API"),
         (b"NAME   COMPLETIONS   AGE\nnightly 1/1 3h\n", "kubectl get … -o json"),
-        (b'{"job": "a/b/c/d/e",}', "not valid JSON: Expecting"),
+        (b'{"job": "a/b/c/d/e",}', "not valid JSON: Illegal trailing comma"),
         (b"hello\n", "sources list"),
     ],
 )
