@@ -192,6 +192,22 @@ def test_switchover_and_back_reuses_the_same_topics(sites: Callable[..., SiteCas
     until(follows, "the copy in the first direction again")
 
 
+def test_failover_to_a_site_that_has_copied_nothing_since_its_switchover(sites: Callable[..., SiteCase]) -> None:
+    """The last leader in that site's log is still its own process, which must open the new epoch all the same."""
+    here = sites()
+    work = Workload(borg_rows(300))
+    load, near = running(here, work)
+    here.take_over("--planned")
+    near[1].assert_exits(5)
+    told = here.take_over("--forced", "--accept-fork", "--to", "primary")
+    assert told["epoch"] == 3
+    assert [row["partition"] for row in told["partitions"] if row["serving_ms"] is not None] == [0, 1]
+    here.finality("run", "ingest")
+    load.finish()
+    here.flush()
+    here.verify_site(here.site, work)
+
+
 def test_failback_after_a_fork_uses_a_new_topic_generation(sites: Callable[..., SiteCase]) -> None:
     here = sites()
     work = Workload(borg_rows(300))
