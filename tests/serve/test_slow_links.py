@@ -91,7 +91,7 @@ def test_status_and_watch_see_a_distant_site_running(serve, links, tmp_path):
     serve(config, "--only", "ingest,reconciler").logs("recovered")
     far = links.far(config)
     links.set_round_trips(kafka_s=0.6, redis_s=0.6)
-    watcher = running.finality(tmp_path / "watch.log", far, "site", "watch", "--after", "10")
+    watcher = running.finality(tmp_path / "watch.log", far, "site", "watch", "--after", "10", "--accept-fork")
     try:
         (status,) = command(far, "site", "status", "--site", "primary", "--json").document["sites"]
         assert (status["role"], status["voters"][0]["lives"]) == ("active", True)

@@ -18,6 +18,11 @@ def test_watcher_fails_over_when_the_site_is_down_and_the_witness_agrees(sites: 
     load = here.raw_load(work, each=5)
     load.step(len(work.rows) // 2)
 
+    unfenced = here.finality("site", "watch")
+    unfenced.assert_exits(2)
+    assert "--fence" in unfenced.output
+    assert "--accept-fork" in unfenced.output
+
     word = here.folder / "it is gone"
     fenced = here.folder / "fenced"
     witness = f"test -e '{word}'"

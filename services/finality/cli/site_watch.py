@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from finality.cli.context import context_of
-from finality.core.errors import DependencyError
+from finality.core.errors import DependencyError, UsageError
 from finality.runtime.stderr_messages import note
 from finality.site.takeover import TakeoverRequest, take_over
 from finality.site.takeover.auto_failover import Policy, Sight, Watcher, run_program, words_of
@@ -28,13 +28,23 @@ def watch(
         list[str] | None, typer.Option(help="Command that must exit with 0 to confirm the outage. Can be repeated.")
     ] = None,
     fence: Annotated[str, typer.Option(help="Command that makes sure that the old site is stopped.")] = "",
+    accept_fork: Annotated[
+        bool, typer.Option("--accept-fork", help="Fail over even though the old site may still be running.")
+    ] = False,
 ) -> None:
     """Fail over automatically when the active site is down. Exits once this site is active.
+
+    It requires --fence or --accept-fork.
 
     Example: finality site watch --after 60 --fence '/opt/fence primary'
     """
     context = context_of(ctx)
     context.site(site)
+    if not (fence or accept_fork):
+        raise UsageError(
+            "a broken link looks like a lost site; give --fence with a command that stops the old site, "
+            "or use --accept-fork if both sites may notify and rerun jobs for a while"
+        )
     policy = Policy(after, [words_of(line) for line in witness or ()], words_of(fence) if fence else ())
 
     def look() -> Sight:
@@ -46,7 +56,7 @@ def watch(
         return Sight(leads, seen[leads].trouble or ("" if seen[leads].voters else "no voter is running there"))
 
     def lead(fenced: str) -> None:
-        wanted = TakeoverRequest(planned=False, forced=True, to=site, fenced=fenced, accept_fork=not fence)
+        wanted = TakeoverRequest(planned=False, forced=True, to=site, fenced=fenced, accept_fork=accept_fork)
         take_over(context, wanted, _WAIT_S, note)
 
     watcher = Watcher(site, policy, look, run_program, lead, note)
