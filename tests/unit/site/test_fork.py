@@ -124,6 +124,18 @@ def test_switchover_has_no_fork_and_late_records_are_listed() -> None:
     assert report(sites)["fork"] is False
 
 
+def test_entries_that_follow_a_switchover_are_no_difference() -> None:
+    there = TwoSites.begin(GENESIS_VALUE)
+    there.old.ingest(0)
+    there.plan()
+    there.new.ingest(1, opens=True)
+    there.new.publish()
+    back = there.with_roles_swapped()
+    back.copy()
+    [row] = report(back, 2)["partitions"]
+    assert row["beyond"] == {"old_records": 0, "old_entries": 0, "new_entries": 0}
+
+
 def test_switchover_and_later_failover_have_separate_reports() -> None:
     there = TwoSites.begin(GENESIS_VALUE)
     for offset in range(5):

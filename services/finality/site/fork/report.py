@@ -201,10 +201,10 @@ def _part_of(takeover: Takeover, histories: Histories, partition: int, keep: Kee
         logs, stream, shared, opening.offset, lambda job: histories.now_of(partition, job), most
     )
     row |= {"copied": start - 1, "index": shared.number, "chain": shared.chain.hex()}
-    row["beyond"] = {
+    row["beyond"] = {  # After a switchover, the old site's log continues as a copy of the new site's.
         "old_records": beyond.counted,
-        "old_entries": max(0, shared.old - shared.number),
-        "new_entries": max(0, shared.new - shared.number),
+        "old_entries": 0 if found.is_planned else max(0, shared.old - shared.number),
+        "new_entries": 0 if found.is_planned else max(0, shared.new - shared.number),
     }
     if found.at < 0:  # Nothing was copied, so no record shows since when the new site is behind.
         return _Part(row, beyond, told, outcomes, None if beyond.counted else 0)
