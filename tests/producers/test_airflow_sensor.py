@@ -65,7 +65,9 @@ class Airflow(AirflowHome):
 
     def result(self, task: str) -> dict[str, object]:
         """What a task gave to others."""
-        ((value,),) = self.rows("select value from xcom where task_id = ?", task)
+        is_old = self.rows("select name from sqlite_master where name = 'xcom'")  # before Airflow 3.4
+        table = "xcom" if is_old else "xcom_v2 join task_instance on task_instance.id = task_instance_id"
+        ((value,),) = self.rows(f"select value from {table} where task_id = ?", task)
         found: dict[str, object] = json.loads(value)
         return found
 

@@ -169,7 +169,7 @@ def test_failed_dbt_build_distinguishes_failed_from_skipped_nodes(producers: Pro
 def test_airflow_task_phases_match_the_airflow_database(producers: Producers) -> None:
     folder = producers.ended("airflow", 1)
     with closing(sqlite3.connect(folder / "airflow.db")) as database:
-        rows = database.execute("select task_id, map_index, state from task_instance").fetchall()
+        rows = database.execute("select task_id, region_index, state from task_instance where working_set").fetchall()
         (night,) = database.execute("select state from dag_run").fetchone()
     run = next(event["run"]["runId"] for event in producers.sent("airflow") if event["job"]["name"] == "night")
     words = {f"{task}[{place}]" if place >= 0 else task: state for task, place, state in rows}

@@ -41,7 +41,8 @@ class Container:
         try:
             with closing(Shell(folder)) as shell:
                 pid = until(init, "systemd to start")
-                shell.run(f"exec nsenter --all --target {pid} env -i HOME=/srv PATH=/usr/sbin:/usr/bin bash")
+                variables = "HOME=/srv PATH=/usr/local/bin:/usr/sbin:/usr/bin"
+                shell.run(f"exec nsenter --all --target {pid} env -i {variables} bash")
                 shell.run("systemctl is-system-running --wait")
                 yield shell
         finally:

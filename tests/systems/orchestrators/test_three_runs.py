@@ -74,8 +74,14 @@ class Company:
         self.run(command, is_broken=True)
         until(lambda: self.webhook.notifications, state)
         opening = self.webhook.bodies[0]["data"]
-        assert opening["root"]["series"] == f"{name}.clean", opening
-        assert "the ledger does not balance" in opening["root"]["error"]
+        # The step's failure can be notified before the run has ended, and is then the only miss.
+        assert opening.get("root", opening)["series"] == f"{name}.clean", opening
+        assert "the ledger does not balance" in opening["summary"]
+        until(
+            lambda: any(job["series"] == name and job["phase"] == "FAILED" for job in self.site.jobs().values()), state
+        )
+        (incident,) = json.loads(self.site.finality.command("alerts", "list", "--json"))["alerts"]
+        assert incident["root"]["series"] == f"{name}.clean", incident
         self.run(command)
         until(lambda: any(kind == "resolved" for kind, _ in self.webhook.notifications), state)
         until(lambda: not json.loads(self.site.finality.command("alerts", "list", "--json"))["alerts"], state)
