@@ -20,6 +20,5 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version-file: .python-version
-      - uses: mamba-org/setup-micromamba@v2 # Older producers need an older Python.
       - run: rustup update stable
       - run: .ci/run

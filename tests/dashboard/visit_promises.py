@@ -40,9 +40,9 @@ def promises(browser: Browser, base: str) -> list[str]:
             page.get_by_role("link", name="page", exact=True).click()
         page.goto("about:blank")
         page.set_content(download.value.path().read_text())
-        count = page.locator("tbody tr", has_text="import").first.get_by_role("link", name="5", exact=True)
-        count.click()
-        expect(page.locator(count.get_attribute("href"))).to_be_in_viewport()
+        contracts = page.get_by_role("group", name="Contracts")
+        contracts.locator("tbody tr").first.get_by_role("link", name="5").click()
+        expect(page.locator("#c0-met")).to_be_in_viewport()
         found += [f"{width}: {one}" for one in visitor.wrong]
         visitor.context.close()
     return found
