@@ -42,7 +42,7 @@ def test_the_wheel_holds_exactly_the_files_of_the_package(dist):
 
 def test_the_accelerator_is_built_for_the_stable_abi(dist):
     (wheel,) = dist.glob("finality_fast-*")
-    assert wheel.name.startswith(f"finality_fast-{__version__}-cp311-abi3-")
+    assert wheel.name.startswith(f"finality_fast-{__version__}-cp314-abi3-")
 
 
 def test_the_manual_is_packaged_as_a_website(dist):
