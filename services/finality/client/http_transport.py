@@ -21,6 +21,7 @@ import msgspec
 from finality.api.documents import INCOMPLETE_HEADER, STALE_HEADER, Problem
 from finality.client.errors import Refused, Unavailable
 from finality.core.errors import UsageError
+from finality.features.scripts.api_endpoint import default_tls
 
 _MAX_ERROR = 1_000_000  # The most bytes that are read of an error response.
 _NONE: Mapping[str, str] = {}
@@ -49,7 +50,7 @@ class Server:
                 )
             self._headers["Authorization"] = f"Bearer {token}"
         # Loading the system's certificates takes longer than a whole request, so only an HTTPS URL does it.
-        secure = [HTTPSHandler(context=tls or ssl.create_default_context())] if self.url[:6].lower() == "https:" else []
+        secure = [HTTPSHandler(context=tls or default_tls())] if self.url[:6].lower() == "https:" else []
         self._opener = build_opener(_NoRedirects(), *secure)
 
     def ask(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import urlsplit
 
@@ -66,7 +67,8 @@ class Route(NamedTuple):
         import ssl
 
         context = ssl.create_default_context(cafile=None if self.system_cas else self.ca_file or None)
-        if self.ca_file:  # Python 3.13 would reject private CAs that lack key identifiers, as in older EKS clusters.
+        # The strict check would reject private CAs that lack key identifiers, as in older EKS clusters.
+        if self.ca_file or os.environ.get("SSL_CERT_FILE"):
             context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         if not self.system_cas:
             return context

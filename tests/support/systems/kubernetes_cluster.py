@@ -61,6 +61,7 @@ class Cluster:
         ]
         login = {"Authorization": f"Bearer {_ADMIN}"}
         trusted = ssl.create_default_context(cafile=self.ca_file)
+        trusted.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Like those of older clusters, this CA has few extensions.
         self.http = httpx.Client(base_url=self.url, verify=trusted, headers=login, trust_env=False, timeout=60)
 
     def start(self, controllers: str = _CONTROLLERS) -> None:

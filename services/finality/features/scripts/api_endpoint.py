@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import http.client
 import json
+import os
 import re
 import ssl
 from typing import Any, NamedTuple
@@ -18,6 +19,14 @@ _MAX_BYTES = 1 << 20
 def urls_in(text: str) -> list[str]:
     """Split a list of the URLs of an installation's sites at commas or spaces."""
     return [url.rstrip("/") for url in re.split(r"[,\s]+(?=https?://)", text.strip(", \t\n"))]
+
+
+def default_tls() -> ssl.SSLContext:
+    """Trust the system's CAs, or those in `SSL_CERT_FILE`."""
+    context = ssl.create_default_context()
+    if os.environ.get("SSL_CERT_FILE"):  # Private CAs often lack the extensions that the strict check demands.
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    return context
 
 
 class Response(NamedTuple):
@@ -49,7 +58,7 @@ class ApiEndpoint:
         self._headers = {"Content-Type": "application/json", "User-Agent": user_agent}
         self._headers |= {"Authorization": f"Bearer {token}"} if token else {}
         # Without a context of our own, urllib would load the certificates for every request.
-        tls = [HTTPSHandler(context=ssl.create_default_context())] if parts.scheme == "https" else []
+        tls = [HTTPSHandler(context=default_tls())] if parts.scheme == "https" else []
         self._opener = build_opener(_NoRedirects(), *tls)
 
     def post(self, body: bytes, timeout_s: float) -> Response:

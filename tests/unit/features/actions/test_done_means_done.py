@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 
+from clusters.secured import Authority
 from finality.features.actions.action_request import Order
 from finality.features.actions.http_client import Away
 from finality.features.actions.request_history import orders_in
@@ -164,15 +165,13 @@ def test_an_ipv6_cluster_address_gets_brackets(monkeypatch: pytest.MonkeyPatch) 
     assert result.answer.startswith("https://[::1]:")
 
 
-def test_a_private_ca_need_not_pass_the_strict_checks_of_newer_pythons(monkeypatch: pytest.MonkeyPatch) -> None:
-    def strict(**_: Any) -> ssl.SSLContext:
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.verify_flags |= ssl.VERIFY_X509_STRICT
-        return context
-
-    monkeypatch.setattr(ssl, "create_default_context", strict)
-    assert not Route(ca_file="ca.crt", system_cas=False).tls_context().verify_flags & ssl.VERIFY_X509_STRICT
+def test_a_private_ca_need_not_pass_the_strict_checks(monkeypatch: pytest.MonkeyPatch, tmp_path) -> None:
+    private = str(Authority(tmp_path).file)
+    monkeypatch.delenv("SSL_CERT_FILE", raising=False)
     assert Route().tls_context().verify_flags & ssl.VERIFY_X509_STRICT
+    assert not Route(ca_file=private, system_cas=False).tls_context().verify_flags & ssl.VERIFY_X509_STRICT
+    monkeypatch.setenv("SSL_CERT_FILE", private)
+    assert not Route().tls_context().verify_flags & ssl.VERIFY_X509_STRICT
 
 
 def test_dbt_runs_alone_in_a_relative_project_with_a_long_timeout(
