@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
-import os
-from contextlib import suppress
 from functools import cache
 
 import typer
 
-from finality.cli.recorded_jobs import _NO_SITE
 from finality.core.contracts.kubernetes_resources import TenantOf
-from finality.core.errors import UsageError
-from finality.settings import CONFIG_VARIABLE, CURRENT, load_context, local_context
+from finality.settings import offline_context
 
 
 def tenants_of(ctx: typer.Context) -> TenantOf:
@@ -23,13 +19,7 @@ def tenants_of(ctx: typer.Context) -> TenantOf:
 
     @cache
     def tenant_of(namespace: str) -> str:
-        if not (config or os.environ.get(CONFIG_VARIABLE) or CURRENT.exists()):
-            return namespace
-        try:
-            return load_context(config).kubernetes.tenant_of(namespace)
-        except UsageError as error:
-            with suppress(UsageError):
-                return local_context(config, _NO_SITE).kubernetes.tenant_of(namespace)
-            raise error from None
+        context = offline_context(config)
+        return context.kubernetes.tenant_of(namespace) if context else namespace
 
     return tenant_of

@@ -8,32 +8,23 @@ from typing import Any
 import typer
 
 from finality.cli.context import with_plugins
-from finality.cli.output import note, plain, show_table
+from finality.cli.output import plain, show_table
 from finality.core.error_line import error_line
-from finality.core.errors import DependencyError, UsageError
-from finality.settings import load_context, local_context
+from finality.settings import offline_context
 from finality.settings.scrubbing import secrets_of
 from finality.sources.event_rules import RuleSettings
 
-_NO_SITE = '[sites.none.kafka]\n"bootstrap.servers" = ""'
 _LINE = 100  # characters of a message in a table
 
 
 def rules_of(ctx: typer.Context) -> RuleSettings:
-    """Return the configured settings for redaction and for each source, or the defaults if there is no usable
-    configuration.
+    """Return the settings for redaction and for each source, or the defaults if there is no configuration.
+
+    Raises `UsageError` for an invalid one, because the command would otherwise print text that it should redact.
     """
-    config = (ctx.obj or {}).get("config")
-    try:
-        context = load_context(config)
-    except DependencyError:
+    context = offline_context((ctx.obj or {}).get("config"))
+    if context is None:
         return RuleSettings()
-    except UsageError as error:
-        try:
-            context = local_context(config, _NO_SITE)
-        except UsageError:
-            note(f"redaction and the sources' settings are not applied, because the configuration is invalid: {error}")
-            return RuleSettings()
     return RuleSettings(with_plugins(context).redact, context.sources, secrets_of(context))
 
 

@@ -82,11 +82,9 @@ def test_offline_commands_apply_the_configured_rules(tmp_path: Path) -> None:
     for words, member in ((check, "jobs"), (dry, "results")):
         (job,) = finality("--config", "rules.toml", *words, "--json", folder=tmp_path).document[member]
         assert (job["message"], job["url"]) == (HOSTILE.replace("space", "***"), "https://ci.example/billing")
-    broken = finality("--config", "missing.toml", *check, folder=tmp_path)
-    assert broken.code == 0
-    assert "are not applied" in broken.err
-    assert "billing" in broken.out
-    assert "\x1b" not in broken.out
+    unconfigured = finality(*check, folder=tmp_path)
+    assert "billing" in unconfigured.out
+    assert "\x1b" not in unconfigured.out
 
 
 def test_jobs_list_and_show_name_the_job(monkeypatch: pytest.MonkeyPatch) -> None:

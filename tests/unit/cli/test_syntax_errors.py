@@ -56,6 +56,7 @@ def rejection(folder: Path, content: str | bytes) -> str:
         ("kafka = {}", "this setting or table is already defined"),
         ("[sites.primary]", "this setting or table is already defined"),
         ("// a comment", "a line must be a setting"),
+        ("```", "the line is a Markdown code fence"),
     ],
 )
 def test_invalid_toml_is_explained(line: str, cause: str, tmp_path: Path) -> None:
@@ -77,6 +78,7 @@ def test_a_configuration_in_another_encoding_is_explained(tmp_path: Path) -> Non
             ":2: 'bootstrap.servers' belongs in a table that is missing; add a line such as [sites.dr.kafka]",
         ),
         (f'{SITE}redis = "redis://a"\n', ":3: sites.primary.redis must be a table; write [sites.primary.redis]"),
+        (f'{SITE}[sources.slurm]\ninstance = ""\n', ":4: sources.slurm.instance is empty; give it a value"),
         (f'{SITE}voters = "r1"\n', ":3: sites.primary.voters has an invalid value: Expected `array`, got `str`"),
         (
             f"{SITE}[fleets.etl]\nmax_worker = 3\n",
@@ -119,6 +121,22 @@ def test_the_line_is_counted_from_the_start_of_a_file_with_several_contracts(par
     assert good is not None
     assert bad is None
     assert [(fault.line, fault.reason) for fault in faults] == [(15, "is indented with a tab")]
+
+
+@PARSERS
+@pytest.mark.parametrize(
+    ("before", "line"), [("```yaml\n", 1), ("\ufeff```\n", 1), ("Try this:\n\n```yaml\n", 3), ("", 10)]
+)
+def test_a_code_fence_around_a_contract_is_named(before: str, line: int, parser: Any) -> None:
+    _, faults = load_contract(f"{before}{CONTRACT}```\n", "f.yaml", parser)
+    assert faults[0].render().startswith(f"f.yaml:{line}: (document): contains a Markdown code fence; remove")
+
+
+@pytest.mark.parametrize("line_end", ["\r", "\r\n"])
+def test_a_configuration_may_have_any_line_ends(line_end: str, tmp_path: Path) -> None:
+    file = tmp_path / "finality.toml"
+    file.write_bytes(f'{SITE}[sources.slurm]\nzone = "UTC"\n'.replace("\n", line_end).encode())
+    assert load_context(str(file)).sources["slurm"].zone == "UTC"
 
 
 def test_a_no_break_space_in_a_comment_is_accepted() -> None:

@@ -373,7 +373,7 @@ def odd_space_in(text: str, line: int) -> Cause | None:
 
 
 def cause_of_error(text: str, line: int) -> Cause | None:
-    """Return the invisible character that explains a syntax error on `line`, or None if there is none.
+    """Return the invisible character or the code fence that explains a syntax error on `line`, or None.
 
     The parsers report a tab or an unusual space as an unexpected token, often on a later line, and the C parser and the
     pure one word it differently. This function looks at the text instead.
@@ -381,6 +381,8 @@ def cause_of_error(text: str, line: int) -> Cause | None:
     lines = text.split("\n")[:line]
     if len(lines) == line and _TAB.match(lines[-1]):
         return Cause(line, "is indented with a tab", "YAML allows only spaces for indentation")
+    if len(lines) == line and lines[-1].lstrip("\ufeff ").startswith("```"):
+        return Cause(line, "contains a Markdown code fence", "remove the lines that start with ```")
     for number, content in reversed(list(enumerate(lines, 1))):
         if cause := odd_space_in(content, number):
             return cause
