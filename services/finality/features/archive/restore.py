@@ -1,8 +1,8 @@
 """Restores the last active site from an archive into an empty Kafka cluster.
 
-Each partition gets the archived log, the newest snapshot as its checkpoint, and the input from that snapshot on. The
-control topic is written last, so no service starts on a site that is only partly restored. A second run continues an
-interrupted one.
+Each partition gets the archived log, the newest snapshot as its checkpoint, and the input from that snapshot on,
+followed by the commands of a new epoch. The control topic is written last, so no service starts on a site that is only
+partly restored. A second run continues an interrupted one.
 """
 
 from __future__ import annotations
@@ -21,9 +21,11 @@ from finality.core.quorum.snapshot import Snapshot, Unreadable
 from finality.core.records import KIND, Record
 from finality.features.archive.check import input_spans, require_streams
 from finality.features.archive.layout import Span, Stream, Track, control_of
+from finality.features.archive.new_epoch import NewEpoch
 from finality.features.archive.store import Store
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.connection_check import greet
+from finality.kafka.client.read_to_end import describe
 from finality.kafka.load_state import verified_state
 from finality.kafka.setup.refill_topics import Refill
 from finality.settings import Context
@@ -56,13 +58,15 @@ def restore_site(
     target.create_topics(stream.partitions, source_names(context))
     commands = list(Track(store, stream, "control", 0).records(0))
     target.require_unused(commands)
+    epoch = NewEpoch(control, stream.home, describe(settings, target.names.topic("input"))[0])
     rows = []
     for partition, plan in enumerate(plans):
         progress(partition, len(plans))
-        rows.append({"partition": partition, **_restore_partition(target, stream, plan, partition)})
+        rows.append({"partition": partition, **_restore_partition(target, stream, plan, partition, epoch)})
     if notes is not None:
         target.write_notes(notes.lacking(stream.site, time.time_ns()))
-    target.append("control", 0, [*commands, Record(0, 0, None, b"{}", [(KIND, RESTORED)])])
+    restored = Record(0, 0, None, b"{}", [(KIND, RESTORED)])
+    target.append("control", 0, [*commands, restored, *epoch.control_records(commands)])
     return {"site": stream.site, "generation": stream.generation, "stream": stream.name, "partitions": rows}
 
 
@@ -96,10 +100,11 @@ def _plan(store: Store, stream: Stream, control: ControlLog, partition: int) -> 
     )
 
 
-def _restore_partition(target: Refill, stream: Stream, plan: _Plan, partition: int) -> dict[str, int]:
+def _restore_partition(target: Refill, stream: Stream, plan: _Plan, partition: int, epoch: NewEpoch) -> dict[str, int]:
     snapshot = _snapshot_of(plan)
     # Input gets the current time. With its own, retention could delete it before a reconciler has read it.
-    inputs = (replace(record, timestamp=0) for record in plan.tracks["input"].records(*plan.input))
+    archived = (replace(record, timestamp=0) for record in plan.tracks["input"].records(*plan.input))
+    inputs = epoch.input_records(archived, snapshot)
     # If the snapshot's own input record is missing, no seed record may remain in its place.
     lacks_record = snapshot is not None and snapshot.marker.offset < plan.input.first
     input_at = target.append("input", partition, inputs, min(plan.input.first, 1) + lacks_record)
