@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import signal
-import sqlite3
-import sys
 from collections import Counter
 from contextlib import ExitStack, closing
 
@@ -13,45 +11,15 @@ import pytest
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.group_offsets import GroupOffsets
 from finality.settings import load_context
-from manual.pages import fenced
 from serve.served import write_config
+from support.cases.consumer_examples import JavaExample, PythonExample
 from support.cases.group_consumers import ConnectSink, ConsoleGroup, LibraryGroup
-from support.cases.running import Running
 from support.cases.table_consumer import Table, TableConsumer
 from support.command import finality
 from support.runbooks import Load
 from support.waiting import until
 
 TIMEOUT_S = 120
-
-
-class Example:
-    """The program on the manual's page, with only its addresses and its namespace replaced."""
-
-    def __init__(self, folder, sites, namespace):
-        (text,) = fenced("recover/CONSUMERS.md", "python")
-        for name, settings in sites.items():
-            text = text.replace(f"{name.upper()}:9092", settings["bootstrap.servers"])
-        self._folder = folder
-        self._command = [sys.executable, "-c", text.replace('namespace="finality"', f'namespace="{namespace}"')]
-        self._process = self._start()
-
-    def crash(self):
-        self.close()
-        self._process = self._start()
-
-    def close(self):
-        self._process.kill()
-
-    def jobs(self):
-        assert self._process.code is None, self._process
-        with closing(sqlite3.connect(self._folder / "outcomes.db", timeout=30)) as db:
-            has_table = db.execute("SELECT 1 FROM sqlite_master WHERE name = 'outcomes'").fetchall()
-            rows = db.execute("SELECT job FROM outcomes WHERE kind = 'outcome'") if has_table else ()
-            return sorted(job for (job,) in rows)
-
-    def _start(self):
-        return Running("the example", self._command, self._folder / "example.log", self._folder)
 
 
 def await_jobs(readers, jobs):
@@ -117,9 +85,13 @@ def test_consumers_stay_exact_through_a_failover_with_lag(serve, stack1, tmp_pat
         cannot_undo = consumer(read_at="standby-only")
         at_active = consumer(read_at="active")
         stopped = consumer(read_at="active")
-        example = running.enter_context(closing(Example(tmp_path, sites, namespace)))
+        example = running.enter_context(closing(PythonExample(tmp_path, sites, namespace)))
         start_groups("primary")
         at_standby = {"standby-only": cannot_undo.jobs, "example": example.jobs}
+        java = []
+        if ConsoleGroup in group_types:
+            java.append(running.enter_context(closing(JavaExample(tmp_path, sites["dr"], namespace))))
+            at_standby["java"] = java[0].jobs
         following = {"active": at_active.jobs} | {group.name: group.jobs for group in groups}
         await_jobs(at_standby | following, more_jobs())
         until(lambda: have_offsets("dr", "outcomes"), "the groups' offsets at dr", timeout_s=TIMEOUT_S)
@@ -137,7 +109,8 @@ def test_consumers_stay_exact_through_a_failover_with_lag(serve, stack1, tmp_pat
         load.site = "dr"
         serve(config, "--only", "copier", site="dr")
         start_groups("dr")
-        example.crash()
+        for program in (example, *java):
+            program.crash()
         before = more_jobs()
         await_jobs(following | {"example": example.jobs}, set(more_jobs()) - set(before))
         assert set(withdrawn) <= {row.outcome.job for row in at_active.table.undone}
@@ -147,12 +120,16 @@ def test_consumers_stay_exact_through_a_failover_with_lag(serve, stack1, tmp_pat
         primary.process.signal(signal.SIGCONT)
         command("site", "failback", "--prepare", "--wait", "120")
         assert have_offsets("primary", "outcomes", "outcomes.g2"), "the command waits until the groups can move"
+        for program in java:
+            program.move(sites["primary"])
         await_jobs(at_standby | following, more_jobs())
         command("site", "failback", "--to", "primary", "--wait", "120")
         load.site = "primary"
         stop_groups()
         start_groups("primary")
         example.crash()
+        for program in java:
+            program.move(sites["dr"])
         await_jobs(at_standby | following, more_jobs())
         command("site", "switchover", "--to", "dr")
         load.await_more()
@@ -161,6 +138,8 @@ def test_consumers_stay_exact_through_a_failover_with_lag(serve, stack1, tmp_pat
         await_jobs(at_standby | following | {"resumed": resumed.jobs}, load.sent)
 
         assert example.jobs() == cannot_undo.table.jobs()
+        for program in java:
+            assert program.jobs() == example.jobs()
         assert max(Counter(example.jobs()).values()) == 1
         assert cannot_undo.table.undo_count == 0
         assert not any(row.was_withdrawable for row in cannot_undo.table.rows)

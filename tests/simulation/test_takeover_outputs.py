@@ -7,7 +7,8 @@ import pytest
 from finality.core.quorum.replica import Replica
 from finality.core.records import Out
 from finality.core.results import output_record
-from finality.core.results.output_record import CONTINUES_AFTER, PlainRecords
+from finality.core.results.output_headers import CONTINUES_AFTER
+from finality.core.results.output_record import PlainRecords
 from finality.lab.simulation import run
 from finality.lab.simulation.failures.plan import Fault
 from finality.lab.simulation.scheduler import MS, SECOND

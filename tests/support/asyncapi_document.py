@@ -25,7 +25,7 @@ from finality.core.jobs.entries import (
 )
 from finality.core.jobs.outcome import OUTCOMES
 from finality.core.names import Names
-from finality.core.results.output_record import MARK_TYPE
+from finality.core.results.output_headers import MARK_TYPE
 from finality.sources.registry import SOURCES
 
 DOCUMENT = Path(__file__).parents[2] / "schemas" / "asyncapi.json"

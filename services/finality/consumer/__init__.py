@@ -7,6 +7,7 @@ the last record at each site, `choose_source.py` decides where to read, and `loc
 from finality.consumer.locate import MissingRecords
 from finality.consumer.outcome_consumer import OutcomeConsumer
 from finality.consumer.outcomes import Attempt, Batch, Outcome
+from finality.consumer.partition_state import PartitionStatus
 from finality.core.errors import UsageError
 
-__all__ = ["Attempt", "Batch", "MissingRecords", "Outcome", "OutcomeConsumer", "UsageError"]
+__all__ = ["Attempt", "Batch", "MissingRecords", "Outcome", "OutcomeConsumer", "PartitionStatus", "UsageError"]

@@ -12,9 +12,9 @@ from msgspec.structs import replace
 from finality.consumer.choose_source import Source
 from finality.consumer.locate import Start
 from finality.consumer.outcomes import Batch, Outcome, decode_outcome
-from finality.consumer.output_partition import foreign_record, takeover_in
+from finality.consumer.output_partition import chain_in, foreign_record, takeover_in
 from finality.consumer.position import Position, Takeover
-from finality.core.results.output_record import EPOCH, INDEX, MARK_TYPE
+from finality.core.results.output_headers import EPOCH, INDEX, MARK_TYPE
 from finality.kafka.output_clients import Message
 
 
@@ -32,15 +32,21 @@ class Feed:
         self.position = start.position
         self.seen_index = start.position.index
         self.has_ended = False
+        self._is_ahead = start.is_ahead
+        self._is_contradicted = False
         self._partition = start.partition.partition
         self._where = str(start.partition)
         self._until_index = maxsize if start.until_index is None else start.until_index
         self._unconfirmed: list[Takeover] = []
 
     @property
-    def has_bridged(self) -> bool:
-        """Whether it has read a substitute up to the point from which the source has everything."""
-        return self.seen_index >= self._until_index
+    def needs_search(self) -> bool:
+        """Whether the position must be located again, although the source is the same.
+
+        That is so when a substitute has supplied what the source lacks, or the site has turned out to have another
+        entry at the position.
+        """
+        return self._is_contradicted or self.seen_index >= self._until_index
 
     def batch_of(self, messages: Iterable[Message]) -> Batch | None:
         """Return the batch for the next records, or None if they do not move the position.
@@ -50,6 +56,7 @@ class Feed:
         outcomes: list[Outcome] = []
         last_index = self.position.index
         last_epoch = self.position.epoch
+        last_id = b""
         for message in messages:
             if self.has_ended:
                 break
@@ -57,7 +64,10 @@ class Feed:
             try:
                 index = int(headers[INDEX])
                 epoch = int(headers[EPOCH])
-                if epoch > self.source.last_epoch:
+                if self._is_ahead and index >= self.seen_index:
+                    self._is_ahead = False
+                    self._is_contradicted = self.position.is_contradicted_by(index, chain_in(headers["ce_id"].decode()))
+                if epoch > self.source.last_epoch or self._is_contradicted:
                     self.has_ended = True
                     break
                 if index <= self.seen_index:  # This site was behind the position.
@@ -76,7 +86,8 @@ class Feed:
                     continue
                 if not self.position.source:
                     self.position = Position(headers["ce_source"].decode(), first_epoch=self._epoch_before(epoch))
-            except KeyError, ValueError, TypeError, msgspec.DecodeError:
+                last_id = headers["ce_id"] if headers["ce_type"] != MARK_TYPE or _is_digest(message) else b""
+            except (KeyError, ValueError, TypeError, msgspec.DecodeError):
                 raise foreign_record(self._where, message.offset()) from None
             if self._unconfirmed:
                 self.position = self.position.past(self._unconfirmed, epoch)
@@ -85,10 +96,15 @@ class Feed:
             last_epoch = epoch
         if last_index == self.position.index:
             return None
-        self.position = replace(self.position, index=last_index, epoch=last_epoch)
+        self.position = replace(self.position, index=last_index, epoch=last_epoch, chain=chain_in(last_id.decode()))
         limit = self.source.withdrawable_from
         return Batch(self._partition, str(self.position), outcomes, None, limit is not None and last_epoch >= limit)
 
     def _epoch_before(self, epoch: int) -> int:
         """Return the epoch in which a new consumer begins, given that of its first ordinary record."""
         return self._unconfirmed[0].epoch - 1 if self._unconfirmed else epoch
+
+
+def _is_digest(filler: Message) -> bool:
+    """Whether every site publishes this filler. Only one site has a filler from `finality setup resume`."""
+    return b'"kind":"digest"' in (filler.value() or b"")

@@ -2,14 +2,13 @@
 
 Two histories are equal up to the first takeover that only one of them has. The search therefore checks that the topic
 has the takeovers which the consumer has passed, and then looks for a takeover that the consumer has not seen.
+Finally, it compares the hash of the entry at the position, which exposes a fork that no filler announces.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from typing import NamedTuple
-
-from msgspec.structs import replace
 
 from finality.consumer.output_partition import Label, OutputPartition
 from finality.consumer.position import Position
@@ -24,13 +23,15 @@ class Start(NamedTuple):
     """Where to continue: at `offset` of `partition`.
 
     `position` is the consumer's own, or an earlier one if the entries after that were withdrawn. `until_index` is set
-    if the partition only stands in for the chosen one, which has everything after that index.
+    if the partition only stands in for the chosen one, which has everything after that index. `is_ahead` is true
+    if the partition has not reached the position, so that the entry there has yet to be compared.
     """
 
     position: Position
     partition: OutputPartition
     offset: int
     until_index: int | None = None
+    is_ahead: bool = False
 
 
 def locate(position: Position, chosen: OutputPartition, others: Iterable[OutputPartition]) -> Start:
@@ -47,11 +48,11 @@ def locate(position: Position, chosen: OutputPartition, others: Iterable[OutputP
         while position.takeovers and not _has_last_takeover(partition, position):
             position = position.before_last_takeover()
         try:
-            position = replace(position, index=_last_shared_index(position, partition))
+            position = position.back_to(_last_shared_index(position, partition))
             break
         except MissingRecords:
             others = [other for other in others if other is not partition]
-            anchor = _first_unknown_entry(position, partition)
+            anchor = first_unread_entry(position, partition)
             substitute = _substitute(others, anchor, position) if anchor else None
             if anchor and substitute:
                 partition = substitute
@@ -60,8 +61,23 @@ def locate(position: Position, chosen: OutputPartition, others: Iterable[OutputP
                 raise
             else:  # A new consumer begins with the oldest record that is left.
                 break
+    _require_same_entry(position, partition)
     following = partition.first_after(position.index)
-    return Start(position, partition, following.offset if following else partition.offsets.stop, until_index)
+    is_ahead = partition.newest is None or partition.newest.number < position.index
+    return Start(position, partition, following.offset if following else partition.seen_end, until_index, is_ahead)
+
+
+def _require_same_entry(position: Position, partition: OutputPartition) -> None:
+    found = partition.first_after(position.index - 1) if position.chain else None
+    if found is None or not position.is_contradicted_by(found.number, found.chain):
+        return
+    if found.number > position.index and found == partition.oldest and not partition.is_whole:
+        return  # The topic begins just after the position.
+    raise MissingRecords(
+        "OUTPUT_DIFFERS",
+        f"{partition} has another entry at index {position.index} than the consumer has read, and no filler says where "
+        "the histories part; rebuild this partition's rows from the topic, by starting without its position",
+    )
 
 
 def _require_same_installation(position: Position, partition: OutputPartition) -> None:
@@ -129,8 +145,8 @@ def _first_unknown(position: Position, partition: OutputPartition) -> Label | No
     return partition.first_where(lambda label: label.epoch > position.epoch or label.number > position.index)
 
 
-def _first_unknown_entry(position: Position, partition: OutputPartition) -> Label | None:
-    """Do the same as `_first_unknown`, but pass over takeover fillers, on which a position cannot rest."""
+def first_unread_entry(position: Position, partition: OutputPartition) -> Label | None:
+    """Return the first record that lies after the position or in a later epoch, and is no takeover filler."""
     label = _first_unknown(position, partition)
     while label is not None and label.takeover is not None:
         label = partition.first_after(label.number)

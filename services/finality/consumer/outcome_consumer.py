@@ -3,23 +3,25 @@
 from __future__ import annotations
 
 import logging
+import re
 import threading
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
 from functools import partial
 from itertools import groupby
 from math import inf
 from time import monotonic
 from typing import Any, Self, get_args
 
-from finality.consumer.choose_source import ReadAt, Source, SourceChooser
+from finality.consumer.choose_source import NOTICE_S, ReadAt, Source, SourceChooser
 from finality.consumer.feed import Feed
+from finality.consumer.group_commits import GroupCommits
 from finality.consumer.locate import MissingRecords, Start, locate
 from finality.consumer.outcomes import Batch
+from finality.consumer.partition_state import PartitionState, PartitionStatus
 from finality.consumer.position import Position, Takeover
 from finality.consumer.site_clients import SiteClients, SiteFailed
 from finality.consumer.site_watch import SiteState, SiteWatch
-from finality.core.errors import IntegrityFault, UsageError
+from finality.core.errors import FinalityError, IntegrityFault, UsageError
 from finality.core.names import Names
 from finality.core.partition_slots import slot_of
 from finality.kafka.client.connection import KafkaSettings
@@ -30,20 +32,8 @@ _FIRST_ANSWER_S = 5.0  # It waits this long for every site before it chooses amo
 _MISSING_S = 30.0  # A filler can still be on its way, and a site that has the records can be restarting.
 _STALLED_S = 30.0  # After an outage, librdkafka can leave a partition waiting without reporting an error.
 _BACKLOG = 1_000  # A read of this many records suggests that more are waiting in the client.
-_RETRY_S = 1.0
 _SLICE_S = 0.1
-
-
-@dataclass(slots=True)
-class _Partition:
-    """The consumer's state for one partition. Times are monotonic."""
-
-    chooser: SourceChooser
-    position: Position
-    feed: Feed | None = None
-    warning: str = ""
-    moved_at_s: float = 0.0
-    missing_since_s: float = inf
+_GROUP = re.compile(r"[!-~]{1,249}")
 
 
 class OutcomeConsumer:
@@ -55,8 +45,9 @@ class OutcomeConsumer:
     - `read_at` is `standby` to prefer a standby, `standby-only` to wait for one, or `active`.
     - `standby_timeout_s` is how long `standby` waits for a standby that is behind, before it reads at the active site.
     - `slot` is `k/n` if n processes divide the partitions.
+    - `group` names a consumer group in which it commits its offsets, for lag monitoring only.
 
-    One thread may use it. Raises `UsageError` for invalid arguments.
+    One thread may use it, and any thread may call `status`. Raises `UsageError` for invalid arguments.
     """
 
     def __init__(
@@ -66,8 +57,9 @@ class OutcomeConsumer:
         *,
         namespace: str = "finality",
         read_at: ReadAt = "standby",
-        standby_timeout_s: float = 120.0,
+        standby_timeout_s: float = 10.0,
         slot: str = "0/1",
+        group: str | None = None,
     ) -> None:
         if read_at not in get_args(ReadAt):
             raise UsageError(f"read_at is {read_at!r}; use one of {', '.join(get_args(ReadAt))}")
@@ -75,6 +67,8 @@ class OutcomeConsumer:
             raise UsageError(f"standby_timeout_s is {standby_timeout_s!r}; use a number of seconds from 0 on")
         if not sites or not all(name and isinstance(options, Mapping) for name, options in sites.items()):
             raise UsageError("sites must map each site's name to its settings, as {'dr': {'bootstrap.servers': …}}")
+        if group is not None and not (isinstance(group, str) and _GROUP.fullmatch(group)):
+            raise UsageError(f"group is {str(group)[:80]!r}; use 1 to 249 ASCII characters without spaces, or None")
         slot_of(slot, 0)
         names = Names.of(namespace)
         settings = {name: KafkaSettings.of(options) for name, options in sites.items()}
@@ -82,28 +76,39 @@ class OutcomeConsumer:
         self._read_at = read_at
         self._standby_timeout_s = standby_timeout_s
         self._clients = SiteClients(settings, names.group("consumer"))
-        self._partitions: dict[int, _Partition] = {}
+        self._partitions: dict[int, PartitionState] = {}
         self._batches: list[Batch] = []
+        self._returned: list[Batch] = []
+        self._applied = {number: str(position) for number, position in self._stored.items()}
         self._warnings: set[object] = set()
         self._has_started = False
         self._started_at_s = monotonic()
-        self._retry_at_s = 0.0
+        self._failures: dict[str, tuple[float, FinalityError]] = {}  # the last one of each site, with its time
         self._caught_up_at_s = 0.0
         self._changed = threading.Event()
         self._watches = {name: SiteWatch(name, one, names, slot, self._changed) for name, one in settings.items()}
+        self._commits = [
+            GroupCommits(name, settings[name], names.group("consumer"), group, watch, self._applied)
+            for name, watch in self._watches.items()
+            if group is not None
+        ]
 
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *_: object) -> None:
+    def __exit__(self, error_type: object, *_: object) -> None:
+        if error_type is not None:
+            self._returned = []  # The caller may not have applied them.
         self.close()
 
     def __iter__(self) -> Iterator[Batch]:
         """Yield batches until the consumer is closed."""
         while self._watches:
-            self._fill(_RETRY_S)
+            self._fill(1.0)
             while self._batches:
-                yield self._batches.pop(0)
+                self._confirm()
+                self._returned = [self._batches.pop(0)]
+                yield self._returned[0]
 
     def poll(self, timeout_s: float = 1.0) -> list[Batch]:
         """Return the next batches, or an empty list if none arrive in about `timeout_s`. Apply them in order.
@@ -114,39 +119,70 @@ class OutcomeConsumer:
         self._fill(timeout_s)
         batches = self._batches
         self._batches = []
+        self._returned = list(batches)
         return batches
+
+    def status(self) -> dict[int, PartitionStatus]:
+        """Return each partition's site, lag and time of last progress. This makes no request.
+
+        The result is empty until a site has answered, and after `close`.
+        """
+        sites = self._sites()
+        return {number: partition.status(sites) for number, partition in dict(self._partitions).items() if sites}
 
     def close(self) -> None:
         """Close all connections."""
-        for watch in self._watches.values():
-            watch.stop()
+        self._confirm()
+        threads: list[SiteWatch | GroupCommits] = [*self._commits, *self._watches.values()]
+        for thread in threads:
+            thread.stop()
         self._clients.close()
-        for watch in self._watches.values():
-            watch.join()
+        for thread in threads:
+            thread.join()
         self._watches = {}
+        self._commits = []
         self._batches = []
+
+    def _confirm(self) -> None:
+        """Note that the caller has applied the batches that it was given, because it has come back."""
+        self._applied.update({batch.partition: batch.position for batch in self._returned})
+        self._returned = []
+
+    def _sites(self) -> dict[str, SiteState]:
+        """Return each site's state. After a failed request, a site counts as unreachable until it answers again.
+
+        Another request to a site that is cut off would hold up all partitions until its timeout.
+        """
+        sites = {name: watch.state for name, watch in self._watches.items()}
+        for name, site in sites.items():
+            failed_at_s, error = self._failures.get(name, (-inf, None))
+            if site.error is None and site.answered_at_s < failed_at_s:
+                sites[name] = site._replace(error=error)
+        return sites
 
     def _fill(self, timeout_s: float) -> None:
         if not self._watches:
             raise UsageError("the consumer is closed; create another one from the stored positions")
+        self._confirm()
         deadline_s = monotonic() + timeout_s
         while not self._batches:
             wait_s = min(max(deadline_s - monotonic(), 0.0), _SLICE_S)
             try:
-                if self._changed.is_set() and monotonic() >= self._retry_at_s:
+                if self._changed.is_set():
                     self._changed.clear()
                     self._steer()
                 self._read(0.0 if self._batches else wait_s)
             except SiteFailed as failure:
-                _LOG.warning("reading at site %s has failed, and will be retried: %s", failure.site, failure.error)
                 self._reset(failure.site)
-                self._retry_at_s = monotonic() + _RETRY_S
+                self._failures[failure.site] = (monotonic(), failure.error)
+                self._log_changes(self._sites())
+                self._changed.set()
             if monotonic() >= deadline_s:
                 return
 
     def _steer(self) -> None:
         """Move each partition's feed to the source that the sites' latest records call for."""
-        sites = {name: watch.state for name, watch in self._watches.items()}
+        sites = self._sites()
         if not self._has_started and not self._can_start(sites):
             return
         self._has_started = True
@@ -155,8 +191,10 @@ class OutcomeConsumer:
                 chooser = SourceChooser(
                     number, self._read_at, self._standby_timeout_s, partial(self._has_filler, number)
                 )
-                self._partitions[number] = _Partition(chooser, self._stored.get(number, Position()))
+                self._partitions[number] = PartitionState(number, chooser, self._stored.get(number, Position()))
+        for number, partition in self._partitions.items():
             self._steer_partition(number, sites)
+            self._note_progress(partition, sites)
         self._log_changes(sites)
 
     def _can_start(self, sites: Mapping[str, SiteState]) -> bool:
@@ -171,9 +209,10 @@ class OutcomeConsumer:
 
     def _steer_partition(self, number: int, sites: Mapping[str, SiteState]) -> None:
         partition = self._partitions[number]
-        source, partition.warning = partition.chooser.choose(sites, partition.position.epoch, monotonic())
+        partition.choice = partition.chooser.choose(sites, partition.position.epoch, monotonic())
+        source = partition.choice.source
         feed = partition.feed
-        if feed is not None and feed.source == source and not feed.has_bridged:
+        if feed is not None and feed.source == source and not feed.needs_search:
             is_behind = not feed.has_ended and sites[feed.source.site].tails[number].number > feed.seen_index
             if not is_behind:
                 partition.moved_at_s = monotonic()
@@ -190,6 +229,16 @@ class OutcomeConsumer:
             partition.feed = Feed(source, start)
             partition.moved_at_s = monotonic()
 
+    def _note_progress(self, partition: PartitionState, sites: Mapping[str, SiteState]) -> None:
+        """Record that a partition has nothing left to read, or else why it waits."""
+        if partition.feed is not None and partition.unread(sites) == 0:
+            partition.progress_at_s = monotonic()
+        warning = partition.missing or partition.choice.warning
+        if self._caught_up_at_s - partition.progress_at_s > NOTICE_S + 1 and not warning.startswith("waiting"):
+            source = partition.choice.source
+            warning = f"waiting for {f'site {source.site}' if source else 'any site'} to deliver the next entries"
+        partition.warning = warning
+
     def _locate(self, number: int, source: Source, sites: Mapping[str, SiteState]) -> Start | None:
         partition = self._partitions[number]
         topics = [(name, topic) for name, site in sites.items() if site.is_reachable for topic in site.topics]
@@ -200,6 +249,7 @@ class OutcomeConsumer:
                 start = locate(partition.position, open_partition(source.site, source.topic), others)
         except MissingRecords as error:
             partition.missing_since_s = min(partition.missing_since_s, monotonic())
+            partition.missing = f"waiting up to {_MISSING_S:g} s for a site that continues the stored position"
             if monotonic() - partition.missing_since_s < _MISSING_S:
                 return None
             if silent := [name for name, site in sites.items() if not site.is_reachable]:
@@ -207,6 +257,7 @@ class OutcomeConsumer:
                 raise MissingRecords(error.name, advice) from None
             raise
         partition.missing_since_s = inf
+        partition.missing = ""
         return start
 
     def _has_filler(self, number: int, site: str, topic: str, takeover: Takeover) -> bool:
@@ -232,6 +283,7 @@ class OutcomeConsumer:
                 raise
             partition.moved_at_s = monotonic()
             if batch is not None:
+                partition.progress_at_s = monotonic()
                 partition.position = feed.position
                 self._batches.append(batch)
             if feed.has_ended:

@@ -58,9 +58,9 @@ class Outcome(msgspec.Struct, gc=False):
 class Batch(msgspec.Struct, frozen=True):
     """The next changes of one partition, which the caller applies in one transaction.
 
-    If `undo_after` is set, a failover has withdrawn the partition's entries after that index, and the caller must undo
-    them. It then applies `outcomes`, which may be empty, and stores `position`. `is_withdrawable` is true if no standby
-    is known to have these entries, so that a failover could still withdraw them.
+    If `undo_after` is set, a failover or a restore has withdrawn the partition's entries after that index, and the
+    caller must undo them. It then applies `outcomes`, which may be empty, and stores `position`. `is_withdrawable` is
+    true if no standby is known to have these entries, so that a failover could still withdraw them.
     """
 
     partition: int

@@ -13,7 +13,7 @@ from zlib import crc32
 from finality.consumer.position import Takeover
 from finality.core.errors import IntegrityFault
 from finality.core.records import Record
-from finality.core.results.output_record import CONTINUES_AFTER, EPOCH, INDEX, MARK_TYPE, STANDBY
+from finality.core.results.output_headers import CONTINUES_AFTER, EPOCH, INDEX, MARK_TYPE, STANDBY
 from finality.kafka.output_clients import OutputLookup
 
 _SHORT = 256  # Reading this many offsets is quicker than another step of the bisection.
@@ -31,15 +31,24 @@ class Label(NamedTuple):
     is_standby: bool = False
     takeover: Takeover | None = None
 
+    @property
+    def chain(self) -> str:
+        """The part of the entry's chain hash that its ID has, or ""."""
+        return chain_in(self.id)
+
     def is_same_entry(self, other: Label) -> bool:
         """Whether two records certainly hold the same entry of the same history.
 
         One site certifies all entries of an epoch. An entry that a failover kept can have another epoch at each site,
         and is then recognized only if its ID has a hash.
         """
-        has_hash = self.id.count("-") > 2
         is_same_epoch = self.epoch == other.epoch and self.takeover == other.takeover
-        return self.id == other.id and (has_hash or is_same_epoch)
+        return self.id == other.id and (bool(self.chain) or is_same_epoch)
+
+
+def chain_in(record_id: str) -> str:
+    """Return the part of the chain hash with which a `ce_id` ends. Before fold version 6, it has none."""
+    return "".join(record_id.split("-")[3:4])
 
 
 def takeover_in(headers: Mapping[str, bytes], value: bytes | None) -> Takeover | None:
@@ -82,6 +91,11 @@ class OutputPartition:
     def newest(self) -> Label | None:
         """The last record, or None if there is none."""
         return self.last_before(self.offsets.stop)
+
+    @property
+    def seen_end(self) -> int:
+        """The offset after `newest`. Unlike `offsets.stop`, it cannot lie beyond a record that a search has missed."""
+        return self.offsets.start if self.newest is None else self.newest.offset + 1
 
     @property
     def is_whole(self) -> bool:
@@ -156,7 +170,7 @@ class OutputPartition:
                     STANDBY in headers,
                     takeover_in(headers, record.value),
                 )
-            except KeyError, ValueError:
+            except (KeyError, ValueError):
                 raise foreign_record(str(self), record.offset) from None
             yield label
 

@@ -32,6 +32,9 @@ class Position(msgspec.Struct, frozen=True, omit_defaults=True):
     `first_epoch` is the epoch before them. They show where this history leaves one that lacks a takeover, as happens
     when the operators return to the old site after a failover.
 
+    `chain` is the hash in the record's ID, which covers the whole history up to it. It is "" if that is unknown: after
+    an undo, before fold version 6, and in a position of release 1.3.
+
     A position never rests on a takeover filler. A site that has lost its role can publish a filler in its withdrawn
     history, so only a further record of its epoch proves that the takeover happened there. `empty_epochs` had none.
     """
@@ -42,13 +45,14 @@ class Position(msgspec.Struct, frozen=True, omit_defaults=True):
     first_epoch: int = 0
     takeovers: tuple[Takeover, ...] = ()
     empty_epochs: tuple[int, ...] = ()
+    chain: str = ""
 
     @classmethod
     def parse(cls, text: str, partition: int) -> Position:
         """Read a stored position. Raises `UsageError`."""
         try:
             found = msgspec.json.decode(text[:_MAX_LENGTH], type=cls)
-        except msgspec.DecodeError, TypeError:
+        except (msgspec.DecodeError, TypeError):
             found = cls()
         if not found.source.endswith(f"/{partition}"):
             raise UsageError(
@@ -73,9 +77,17 @@ class Position(msgspec.Struct, frozen=True, omit_defaults=True):
             empty_epochs=tuple(one for one in empty if one > first_epoch),
         )
 
+    def back_to(self, index: int) -> Position:
+        """Return the position that remains when the entries after an index are withdrawn."""
+        return self if index == self.index else replace(self, index=index, chain="")
+
+    def is_contradicted_by(self, index: int, chain: str) -> bool:
+        """Whether a history differs from this one, given its first record whose index is at least the position's."""
+        return bool(self.chain) and (index != self.index or chain != self.chain)
+
     def before_last_takeover(self) -> Position:
         """Return the position just before the latest takeover that was passed."""
         *earlier, last = self.takeovers
         epoch = earlier[-1].epoch if earlier else min(self.first_epoch, last.epoch - 1)
         empty = tuple(one for one in self.empty_epochs if one != last.epoch)
-        return replace(self, index=last.continues_after, epoch=epoch, takeovers=tuple(earlier), empty_epochs=empty)
+        return replace(self.back_to(last.continues_after), epoch=epoch, takeovers=tuple(earlier), empty_epochs=empty)

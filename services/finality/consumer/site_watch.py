@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Mapping
+from math import inf
+from time import monotonic
 from typing import NamedTuple
 
 from finality.consumer.output_partition import Label, open_partition
@@ -26,13 +28,15 @@ class SiteState(NamedTuple):
     """What is known about a site's outcome topics. After an error, the rest is what was known before it.
 
     `topics` has one topic for each generation, the current one first, and `tails` has that topic's last record by
-    partition. `resets` counts the events after which an offset may name another record.
+    partition. `resets` counts the events after which an offset may name another record. `answered_at_s` is the
+    monotonic time at which the last successful check began.
     """
 
     topics: tuple[str, ...] = ()
     tails: Mapping[int, Label] = {}
     error: FinalityError | None = None
     resets: int = 0
+    answered_at_s: float = -inf
 
     @property
     def is_reachable(self) -> bool:
@@ -93,6 +97,7 @@ class SiteWatch:
         self._checks = 0
 
     def _check(self) -> SiteState:
+        began_at_s = monotonic()
         lookup = self._lookup = self._lookup or OutputLookup(self._settings, self._names.group("consumer"))
         if self._checks % _CHECKS_PER_LISTING == 0:
             self._list_topics(lookup)
@@ -112,7 +117,7 @@ class SiteWatch:
             if tail is not None or offsets.start == 0:
                 tails[partition] = tail or UNWRITTEN
         lookup.rest()
-        return SiteState(tuple(self._topics), tails, None, resets)
+        return SiteState(tuple(self._topics), tails, None, resets, began_at_s)
 
     def _list_topics(self, lookup: OutputLookup) -> None:
         counts = lookup.topics()

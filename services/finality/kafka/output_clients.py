@@ -86,12 +86,15 @@ class OutputLookup(_Client):
         return {partition: range(starts[partition], ends[partition]) for partition in partitions}
 
     def scan(self, topic: str, partition: int, offsets: range) -> Iterator[Record]:
-        """Yield the committed records at these offsets. The next scan ends this one."""
+        """Yield the committed records at these offsets, which must not exceed those of `offsets()`.
+
+        The next scan ends this one.
+        """
         if not offsets:
             return
         with self._translated():
             self._consumer.assign([TopicPartition(topic, partition, offsets.start)])
-            while (message := self._next_message(topic)) is not None:
+            while (message := self._next_message(topic, offsets.stop)) is not None:
                 offset = message.offset() or 0
                 if offset >= offsets.stop:
                     return
@@ -106,8 +109,12 @@ class OutputLookup(_Client):
             while self._consumer.poll(0) is not None:  # This discards the refusals of the unused group.
                 pass
 
-    def _next_message(self, topic: str) -> Message | None:
-        """Return the next record of the assigned partition, or None at its end."""
+    def _next_message(self, topic: str, end: int) -> Message | None:
+        """Return the next record of the assigned partition, or None if it has none before the offset `end`.
+
+        With `client.rack`, the client reads from a follower, which reports an earlier end than the leader until it
+        has learnt of the latest commit.
+        """
         deadline_s = monotonic() + _TIMEOUT_S
         while monotonic() < deadline_s:
             message = self._consumer.poll(0.5)
@@ -116,9 +123,10 @@ class OutputLookup(_Client):
             error = message.error()
             if error is None:
                 return message
-            if error.code() == KafkaError._PARTITION_EOF:
+            if error.code() != KafkaError._PARTITION_EOF:
+                raise KafkaException(error)
+            if (message.offset() or 0) >= end:
                 return None
-            raise KafkaException(error)
         raise DependencyError(f"topic {topic} at {self._servers} gave no answer for {_TIMEOUT_S:g} s")
 
     def _offsets_at(self, topic: str, partitions: Collection[int], timestamp: int) -> dict[int, int]:

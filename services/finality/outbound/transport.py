@@ -63,7 +63,7 @@ def exchange(request: Request, route: Route, timeout_s: float, max_bytes: int) -
             content=request.body,
             extensions={"timeout": httpx.Timeout(timeout_s).as_dict(), "trace": progress},
         )
-    except httpx.InvalidURL, ValueError:
+    except (httpx.InvalidURL, ValueError):
         raise InvalidRequest("the URL is not valid") from None
     with _transport(request.url, route) as transport:
         try:
@@ -87,7 +87,7 @@ def _transport(url: str, route: Route) -> httpx.HTTPTransport:
     try:
         proxy = httpx.Proxy(proxy_url, ssl_context=context if is_tls_proxy else None) if proxy_url else None
         return httpx.HTTPTransport(verify=context, trust_env=False, proxy=proxy)
-    except httpx.InvalidURL, ValueError, ImportError:  # their messages can contain the proxy's password
+    except (httpx.InvalidURL, ValueError, ImportError):  # their messages can contain the proxy's password
         raise NotSent("the proxy is not a valid http:// or https:// URL; check https_proxy and http_proxy") from None
 
 

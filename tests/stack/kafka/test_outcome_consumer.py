@@ -60,6 +60,21 @@ def test_entries_that_retention_has_removed_are_an_error(topic, kafka, monkeypat
         until(lambda: consumer.poll(0.2) and False, "the error")
 
 
+def test_another_history_is_an_error_also_if_it_reaches_the_position_later(topic, kafka, monkeypatch, caplog):
+    monkeypatch.setattr(outcome_consumer, "_MISSING_S", 0.0)
+    topic.write(range(1, 11))
+    positions = read(topic, 30).positions
+    other = WrittenOutcomes(kafka, fresh_name(), partitions=3)
+    other.write(range(1, 6))
+    with closing(TableConsumer(other.sites, Table((), positions), namespace=other.namespace)) as consumer:
+        until(lambda: "waiting for site primary to deliver the next entries" in caplog.messages, "the warning")
+        table = consumer.table
+        other.write(range(6, 21), history=b"restored")
+        with pytest.raises(MissingRecords, match="has another entry at index 10"):
+            until(lambda: consumer.table.rows, "the error")
+    assert table.rows == []
+
+
 def test_a_site_that_is_down_is_logged_once_and_the_other_is_read(topic, caplog, monkeypatch):
     monkeypatch.setattr("finality.kafka.output_clients._TIMEOUT_S", 2.0)
     topic.write(range(1, 3))
@@ -88,6 +103,7 @@ def test_a_wrong_namespace_is_named(topic):
         ({"read_at": "dr"}, "use one of standby, standby-only, active"),
         ({"slot": "2/2"}, "write k/n"),
         ({"standby_timeout_s": -1}, "seconds from 0 on"),
+        ({"group": ""}, "use 1 to 249 ASCII characters"),
         ({"positions": {0: "1043"}}, "the position of partition 0"),
     ],
 )

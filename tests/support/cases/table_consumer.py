@@ -61,6 +61,9 @@ class TableConsumer:
     def jobs(self) -> list[str]:
         return self.table.jobs()
 
+    def status(self):
+        return self._consumer.status()
+
     def close(self) -> None:
         self._is_closed = True
         self._thread.join()

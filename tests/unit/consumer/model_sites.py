@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from finality.consumer.output_partition import OutputPartition
 from finality.consumer.site_watch import UNWRITTEN, SiteState
+from finality.core.errors import DependencyError
 from finality.core.hashing import encode
 from finality.core.log.accept_input import Home
 from finality.core.log.read_entries import CertifiedEntry
@@ -65,9 +66,12 @@ class Topic:
         """Delete the records before an index."""
         self.start_offset = self.view().first_after(index - 1).offset
 
-    def view(self):
+    def view(self, hidden=0):
+        """A scan misses the last `hidden` records."""
+
         def scan(offsets):
-            for record in self.records[(offsets.start + 1) // 2 : (offsets.stop + 1) // 2]:
+            stop = min((offsets.stop + 1) // 2, len(self.records) - hidden)
+            for record in self.records[(offsets.start + 1) // 2 : stop]:
                 self.reads += 1
                 yield record
 
@@ -89,6 +93,7 @@ class Sites:
         self.standby = Topic(Home("dr", 1))
         self.archive = None
         self.topics = [self.active, self.standby]
+        self.silent_since_s = {}
         self._fold = fold
         self._epoch = 1
         self._serial = 0
@@ -124,6 +129,21 @@ class Sites:
         self.standby = None
         self.archive = old
 
+    def restore(self, kept, begins_epoch=True):
+        """Replace all sites by one with the first `kept` entries. Release 1.3 began no epoch then."""
+        lost = self.active
+        self.active = Topic(lost.home)
+        self.standby = None
+        self.topics = [self.active]
+        for entry in lost.history[:kept]:
+            self.active.add(entry, False)
+        self._epoch = self.active.history[-1].epoch
+        if begins_epoch:
+            away = lost.home._replace(generation=-self._serial)
+            self.active.add(self._command(self.active, away, self._epoch + 1, self._epoch), False)
+            self._epoch += 2
+            self.active.add(self._command(self.active, lost.home, self._epoch, self._epoch), False)
+
     def prepare_failback(self, starts_late=False):
         if starts_late:
             self.certify(1, "digest")
@@ -132,12 +152,15 @@ class Sites:
         self.topics.append(self.standby)
         self.archive = None
 
-    def states(self):
-        """What the consumer's watches see."""
+    def states(self, now_s=0.0):
+        """What the consumer's watches see. A site in `silent_since_s` has failed its latest check."""
         found = {}
         for topic in self.topics:
             earlier = found[topic.home.site].topics if topic.home.site in found else ()
-            found[topic.home.site] = SiteState((topic.name, *earlier), {0: topic.view().newest or UNWRITTEN})
+            tails = {0: topic.view().newest or UNWRITTEN}
+            error = DependencyError("no answer") if topic.home.site in self.silent_since_s else None
+            answered_at_s = self.silent_since_s.get(topic.home.site, now_s)
+            found[topic.home.site] = SiteState((topic.name, *earlier), tails, error, 0, answered_at_s)
         return found
 
     def topic(self, site, name):

@@ -38,7 +38,7 @@ class Reader:
 
     def read(self, count=10**9):
         position = Position.parse(self.stored, 0) if self.stored else Position()
-        self.choice = self._chooser.choose(self._sites.states(), position.epoch, self.now_s)
+        self.choice = self._chooser.choose(self._sites.states(self.now_s), position.epoch, self.now_s)
         source = self.choice.source
         if source is None:
             return
@@ -249,8 +249,9 @@ def test_it_waits_for_a_standby_that_is_behind_and_then_says_that_it_reads_at_th
     sites.certify(9)
     assert read_at(0) == [(0, ""), (0, "")]
     sites.replicate(4)
-    assert read_at(119) == [(4, ""), (4, "")]
+    assert read_at(2) == [(4, ""), (4, "")]
     assert not readers["standby"].batch.is_withdrawable
+    assert read_at(3) == read_at(119) == [(4, "waiting for a standby to publish the latest entries")] * 2
     assert read_at(120) == [
         (9, "reading at the active site primary"),
         (4, "waiting for a standby to publish the latest entries"),

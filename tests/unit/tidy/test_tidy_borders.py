@@ -46,6 +46,7 @@ THREADS = {
     "features/drills/consumer_check.py": "the consumer reads while the drill waits for a server",
     "features/group_sync/service.py": "its requests wait for other sites, and the projector must not",
     "consumer/site_watch.py": "a site that does not answer must not delay the reading at another",
+    "consumer/group_commits.py": "a commit at a site that does not answer must not delay the reading",
     "consumer/outcome_consumer.py": "an event only: the threads that watch the sites announce news",
     "features/rollouts/controller.py": "replaying runs takes time, and the validator's loop must not wait",
     "api/rollouts/signed_bundles.py": "a lock: a bundle is signed once for all who ask",

@@ -11,7 +11,7 @@ from finality.core.interfaces import NoStepHook, SinkReport
 from finality.core.log.read_entries import CertifiedEntry, LogStart, LogView, leads_to
 from finality.core.names import PLAIN_TOPICS
 from finality.core.records import Out, Record
-from finality.core.results.output_record import INDEX, MARK_TYPE
+from finality.core.results.output_headers import INDEX, MARK_TYPE
 from finality.workers.projector import Projector
 from support.cases.workload import Workload, borg_rows
 from support.histories.borg_history import HOME, encoded_event

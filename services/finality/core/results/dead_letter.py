@@ -16,7 +16,8 @@ from finality.core.errors import Rejected
 from finality.core.event import decode_event, encode_event
 from finality.core.job_key import is_job_key
 from finality.core.records import FAULT, RAW, SOURCE, Headers, Record, SourceMark, decode_source
-from finality.core.results.output_record import MARK_TYPE, index_of
+from finality.core.results.output_headers import MARK_TYPE
+from finality.core.results.output_record import index_of
 
 REPLAY = "fn-replay"
 _REMEDIES: Mapping[str, str] = {

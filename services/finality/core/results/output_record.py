@@ -32,13 +32,8 @@ from finality.core.log.accept_input import Home
 from finality.core.log.read_entries import CertifiedEntry, PackedEntries
 from finality.core.names import PLAIN_TOPICS
 from finality.core.records import FAULT, PART, RAW, SOURCE, TRACE, Headers, Out, Record
+from finality.core.results.output_headers import ACTIVE_SITE, CONTINUES_AFTER, EPOCH, INDEX, MARK_TYPE, STANDBY
 
-INDEX = "fn-index"
-EPOCH = "fn-epoch"
-STANDBY = "fn-standby"
-ACTIVE_SITE = "fn-active-site"
-CONTINUES_AFTER = "fn-continues-after"
-MARK_TYPE = b"dev.finality.mark.v1"
 TOPICS = {  # by kind of entry; a digest goes to all topics as a progress mark
     "delta": "deltas",
     "command": "commands",

@@ -9,11 +9,7 @@ from finality.core.errors import Failed
 from finality.core.names import Names
 from finality.features.group_sync.cluster import Cluster
 from finality.features.group_sync.translate import last_shared
-from finality.kafka.group_offsets import Commit, Commits
-
-# The metadata of the commits that Finality makes. A consumer's own commit replaces it.
-_TRANSLATED = "finality:translated"
-_REPLACED = "finality:replaced"
+from finality.kafka.group_offsets import REPLACED, TRANSLATED, Commit, Commits
 
 
 class SiteSync:
@@ -59,7 +55,7 @@ class SiteSync:
                 )
                 is_behind = is_behind or not is_reached
                 if shared is not None and shared.offset >= (here.offset if here else 0):
-                    moves[topic, one] = Commit(shared.offset + 1, _TRANSLATED)
+                    moves[topic, one] = Commit(shared.offset + 1, TRANSLATED)
                 elif read is not None and _begins_after(target, read.number):
                     gaps.append(f"{target} begins after index {read.number}, which the group has reached")
                 elif is_reached:
@@ -93,7 +89,7 @@ class SiteSync:
                 new = self._own.open(current, (one,))[one]
                 if unread is not None and (new.oldest is None or _begins_after(new, unread.number)):
                     continue
-            yield (replaced, one), Commit(old.offsets.stop, _REPLACED)
+            yield (replaced, one), Commit(old.offsets.stop, REPLACED)
 
 
 def _may_move(there: Commit, here: Commit | None) -> bool:
@@ -101,9 +97,9 @@ def _may_move(there: Commit, here: Commit | None) -> bool:
 
     A translated offset never overrides a consumer's own commit, or it would undo an operator's reset of the offsets.
     """
-    if there.metadata == _TRANSLATED:
-        return here is None or here.metadata == _TRANSLATED
-    return there.metadata != _REPLACED
+    if there.metadata == TRANSLATED:
+        return here is None or here.metadata == TRANSLATED
+    return there.metadata != REPLACED
 
 
 def _begins_after(partition: OutputPartition, index: int) -> bool:

@@ -23,4 +23,4 @@ def last_shared(source: OutputPartition, last_read: Label, target: OutputPartiti
 
 def _last_up_to(partition: OutputPartition, limit: Label) -> Label | None:
     later = partition.first_where(lambda label: label.epoch > limit.epoch or label.number > limit.number)
-    return partition.last_entry_before(later.offset if later else partition.offsets.stop)
+    return partition.last_entry_before(later.offset if later else partition.seen_end)

@@ -12,12 +12,15 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from contextlib import suppress
+from typing import Generic, TypeVar
 
+_Item = TypeVar("_Item")
+_Result = TypeVar("_Result")
 _ALONE_S = 0.1
 _MAX_THREADS = 8  # Each may need a consumer at each site.
 
 
-def map_concurrently[Item, Result](work: Callable[[Item], Result], items: Iterable[Item]) -> list[Result]:
+def map_concurrently(work: Callable[[_Item], _Result], items: Iterable[_Item]) -> list[_Result]:
     """Call `work` on each item, using threads if that is slow, and return the results in the order of the items.
 
     After an error, no further item starts. The error of the first failed item is raised once the running calls have
@@ -29,15 +32,15 @@ def map_concurrently[Item, Result](work: Callable[[Item], Result], items: Iterab
     return _Calls(work, listed).run()
 
 
-class _Calls[Item, Result]:
-    def __init__(self, work: Callable[[Item], Result], items: list[Item]) -> None:
+class _Calls(Generic[_Item, _Result]):
+    def __init__(self, work: Callable[[_Item], _Result], items: list[_Item]) -> None:
         self._work = work
         self._waiting = deque(enumerate(items))
-        self._results: dict[int, Result] = {}
+        self._results: dict[int, _Result] = {}
         self._errors: dict[int, BaseException] = {}
         self._helpers: list[threading.Thread] = []
 
-    def run(self) -> list[Result]:
+    def run(self) -> list[_Result]:
         timer = threading.Timer(_ALONE_S, self._add_helpers)
         timer.daemon = True
         timer.start()
@@ -73,9 +76,9 @@ class _Calls[Item, Result]:
                 self._waiting.clear()
 
 
-def call_in_background[Result](call: Callable[[], Result]) -> Future[Result]:
+def call_in_background(call: Callable[[], _Result]) -> Future[_Result]:
     """Start a call that may never return. Its thread is a daemon, so it cannot delay the exit of the process."""
-    future: Future[Result] = Future()
+    future: Future[_Result] = Future()
 
     def run() -> None:
         try:

@@ -23,7 +23,7 @@ from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
 from types import SimpleNamespace
-from typing import Any
+from typing import Any, TypeVar
 
 import msgspec
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicCollection
@@ -40,6 +40,7 @@ from finality.kafka.client.oidc_login import with_oidc_login
 from finality.kafka.client.round_trip import RoundTrip, round_trip_to
 from finality.kafka.client.token_client import open_with_token
 
+_Client = TypeVar("_Client", bound=Consumer | Producer | AdminClient)
 SERVERS = "bootstrap.servers"
 _SECRET_PARTS = ("password", "secret", "key.pem", "oauthbearer.config", "assertion")
 _BACKOFF = "reconnect.backoff.ms"
@@ -257,9 +258,9 @@ def _backoff(options: Mapping[str, str]) -> dict[str, int]:
     return {_BACKOFF: min(50, given.get(_MAX_BACKOFF, 50)), _MAX_BACKOFF: max(1000, given.get(_BACKOFF, 0))}
 
 
-def _open[Client: Consumer | Producer | AdminClient](
-    kind: type[Client], settings: KafkaSettings, client: str, own: Mapping[str, Any]
-) -> tuple[Client, ClientEvents]:
+def _open(
+    kind: type[_Client], settings: KafkaSettings, client: str, own: Mapping[str, Any]
+) -> tuple[_Client, ClientEvents]:
     events, config = _config(settings, client, own)
     with pace_of(login_key(settings.options)).turn() as is_limited:
         try:

@@ -100,5 +100,5 @@ def _expiry_of(answer: _Answer) -> float:
     try:
         claims = base64.urlsafe_b64decode(answer.access_token.split(".")[1] + "==")
         return msgspec.json.decode(claims, type=_Claims).exp
-    except IndexError, ValueError, msgspec.MsgspecError:
+    except (IndexError, ValueError, msgspec.MsgspecError):
         return time.time() + float(answer.expires_in)

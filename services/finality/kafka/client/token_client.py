@@ -11,13 +11,15 @@ from __future__ import annotations
 import threading
 from collections.abc import Mapping
 from queue import SimpleQueue
-from typing import Any
+from typing import Any, TypeVar
 
 from finality.kafka.client.shared_token import SharedToken
 from finality.kafka.client.switch_interval import SWITCH_INTERVAL
 
+_Client = TypeVar("_Client")
 
-def open_with_token[Client](kind: type[Client], config: Mapping[str, Any], logger: object) -> Client:
+
+def open_with_token(kind: type[_Client], config: Mapping[str, Any], logger: object) -> _Client:
     """Create a Kafka client that uses a shared OAuth token.
 
     Raises the constructor's error, or that of the token fetch.
