@@ -208,6 +208,7 @@ MUTANTS = (
     Mutant(
         "a standby does not order itself to lead", SUCCESSION, "        return order\n", "        return None\n", "none"
     ),
+    Mutant("the last leader does not open the new epoch", SEAT, "if proof is None and tip.term", "if tip.term", "none"),
     Mutant("a site that was replaced goes on", VOTING, "elsewhere.epoch > replica.input.epoch", "False", "none"),
 )
 

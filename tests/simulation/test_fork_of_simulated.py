@@ -10,7 +10,8 @@ import pytest
 
 from finality.core.log.control_topic import ControlLog
 from finality.lab.simulation import run
-from finality.lab.simulation.simulated_site import Place, SimulatedSite
+from finality.lab.simulation.places import Place
+from finality.lab.simulation.simulated_site import SimulatedSite
 from finality.lab.simulation.workload import Work
 from finality.site.fork.report import Histories, report_of, takeover_of
 from finality.verify import CheckFailure
@@ -51,7 +52,7 @@ def test_fork_report_has_no_open_records_after_switchover_or_failover(
     while not found.keys() >= {"planned", "cut"}:
         assert run.run_seed(next(seeds), kinds=()).findings == []  # every site has come to its end
         site = judged[-1]
-        if site.takeover:
+        if len(site.takeovers) == 1 and not site.is_series:
             found[site.takeover] = report(site)
     planned = found["planned"]
     cut = found["cut"]

@@ -153,7 +153,8 @@ class Replay:
 def replay(seed: int, patch: pytest.MonkeyPatch) -> int:
     """Put every move of every seat to the model; how many there were."""
     spy = Spy(patch)
-    patch.setattr(run, "draw_takeover", lambda *words: [])  # the model has one site
+    for draw in ("draw_takeover", "draw_series"):  # the model has one site
+        patch.setattr(run, draw, lambda *words: [])
     run.run_seed(seed)
     counted = [spy.counted(partition) for partition in range(PARTITIONS)]
     replays: dict[tuple[str, int], Replay] = {}

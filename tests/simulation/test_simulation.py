@@ -43,6 +43,8 @@ def test_first_seeds_pass() -> None:
     # Without a fork, the checks of takeovers prove little. The sites have switched by the time of theirs.
     assert summary.steps[f"outputs.withdrawn.{FOLD_VERSION}"] > 0
     assert summary.steps["outputs.kept"] > 0
+    assert summary.steps["takeover.to_last_leader"] > 0
+    assert summary.steps["takeover.new_topics"] > 0
 
 
 @pytest.mark.release

@@ -14,8 +14,8 @@ nothing about the following, which the models leave out:
 * Decisions made in the drivers: starting an empty site from the other site's verified state, a state topic that is
   compacted while it is read, a third-party mirror instead of the copier, and source records that retention deleted
   unread (ingest then stops with a named error).
-* A second takeover, and a failback with its new generation of topics.
-* Retention of the log and at the second site, and commands other than contracts.
+* Source topics at the second site, and the decision to fail over.
+* Retention of the log, at the second site and in a series of takeovers, and commands other than contracts.
 * Record sizes, compression, quotas, ACLs and CPU cost. A step takes only as long as its calls.
 * Threads within a process. The projector's thread is modelled as scheduled events.
 """

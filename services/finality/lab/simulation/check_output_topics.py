@@ -20,7 +20,8 @@ from finality.core.hashing import stream_id
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.names import PLAIN_TOPICS
 from finality.core.records import Record
-from finality.lab.simulation.simulated_site import Place, SimulatedSite
+from finality.lab.simulation.places import Place
+from finality.lab.simulation.simulated_site import SimulatedSite
 from finality.verify import CheckFailure, compare_sequences
 
 _TOPICS = {"delta": "deltas", "command": "commands", "outcome": "outcomes", "amendment": "outcomes"}
@@ -114,10 +115,10 @@ def check_output_topics(
 
 
 def _check_standby_headers(site: SimulatedSite, place: Place, partition: int) -> list[CheckFailure]:
-    own_epoch = "1" if place.home == site.home else "2"  # A simulation has at most one takeover.
+    own_epochs = [str(epoch) for epoch in site.epochs_of(place)]
     return [
         CheckFailure("STANDBY_HEADER", f"{topic}, partition {partition}, index {header_of(record, 'fn-index')}")
         for topic in PLAIN_TOPICS
         for record in place.cluster.topics[topic][partition].records
-        if header_of(record, "fn-standby") != ("" if header_of(record, "fn-epoch") == own_epoch else "true")
+        if header_of(record, "fn-standby") != ("" if header_of(record, "fn-epoch") in own_epochs else "true")
     ]

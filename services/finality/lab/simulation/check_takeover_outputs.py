@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from finality.core.log.accept_input import Home
 from finality.core.names import PLAIN_TOPICS
 from finality.lab.simulation.check_output_topics import (
     HistoryEntry,
@@ -24,7 +25,8 @@ from finality.lab.simulation.check_output_topics import (
     projection_of,
     published,
 )
-from finality.lab.simulation.simulated_site import PARTITIONS, Place, SimulatedSite
+from finality.lab.simulation.places import Place
+from finality.lab.simulation.simulated_site import PARTITIONS, SimulatedSite
 from finality.verify import CheckFailure
 from finality.verify.refold import Refold
 
@@ -32,36 +34,42 @@ _SHOWN = 3
 
 
 def check_takeover_outputs(site: SimulatedSite) -> list[CheckFailure]:
-    """Check both sites' output topics after a takeover.
+    """Check the output topics of both sites, in all their generations, after the last takeover.
 
     This also counts what the checks had to work on, since they prove little without a fork. `outputs.kept` counts the
     records that the new site published as a standby, `outputs.withdrawn.N` the old site's records of fold version N
     that the final history lacks, and `outputs.same_id` the IDs that name two entries.
     """
-    old, new = site.places
     findings: list[CheckFailure] = []
     steps = site.world.steps
     for name in [name for name in steps if name.startswith("outputs.")]:  # The checks may run several times.
         del steps[name]
+    places = {place.home: place for row in site.takeovers for place in (row.old, row.new)}
     for partition in range(PARTITIONS):
-        former = _recompute(site, old, partition)
-        final = _recompute(site, new, partition)
-        kept = {record for records in projection_of(site, partition, final).values() for record in records}
-        findings += [
-            CheckFailure("WITHDRAWN", f"partition {partition}, index {record.number}", f"{record.id} was published")
-            for record in sorted(_all_published(new, partition) - kept)[:_SHOWN]
-        ]
-        findings += _check_ids(site, partition, former, final)[:_SHOWN]
-        findings += list(_check_fillers(new, partition, former, final))[:_SHOWN]
-        lost = _all_published(old, partition) - kept
-        steps.update(f"outputs.withdrawn.{_fold_of(former, record)}" for record in lost)
+        histories = {home: _recompute(site, place, partition) for home, place in places.items()}
+        for takeover in site.takeovers:
+            history = projection_of(site, partition, histories[takeover.new.home])
+            kept = {record for records in history.values() for record in records}
+            if takeover.is_forced or takeover is site.takeovers[-1]:
+                findings += _check_withdrawn(takeover.new, partition, kept)
+                lost = _all_published(takeover.old, partition) - kept
+                steps.update(f"outputs.withdrawn.{_fold_of(histories[takeover.old.home], record)}" for record in lost)
+        findings += _check_ids(site, partition, [(places[home], rows) for home, rows in histories.items()])[:_SHOWN]
+        findings += list(_check_fillers(site, partition, histories))[:_SHOWN]
         steps.update(
             "outputs.kept"
             for topic in PLAIN_TOPICS
-            for record in new.cluster.topics[topic][partition].records
+            for record in site.leading.cluster.topics[topic][partition].records
             if header_of(record, "fn-standby")
         )
     return findings
+
+
+def _check_withdrawn(new: Place, partition: int, kept: set[Published]) -> list[CheckFailure]:
+    return [
+        CheckFailure("WITHDRAWN", f"partition {partition}, index {record.number}", f"{record.id} was published")
+        for record in sorted(_all_published(new, partition) - kept)[:_SHOWN]
+    ]
 
 
 def _recompute(site: SimulatedSite, place: Place, partition: int) -> list[HistoryEntry]:
@@ -81,11 +89,11 @@ def _fold_of(history: list[HistoryEntry], record: Published) -> int:
 
 
 def _check_ids(
-    site: SimulatedSite, partition: int, former: list[HistoryEntry], final: list[HistoryEntry]
+    site: SimulatedSite, partition: int, histories: list[tuple[Place, list[HistoryEntry]]]
 ) -> list[CheckFailure]:
     """Find the IDs that name two entries. Only entries from before fold version 6 may share one."""
     named: dict[str, dict[Published, int]] = {}
-    for place, history in zip(site.places, (former, final), strict=True):
+    for place, history in histories:
         for record in sorted(_all_published(place, partition)):
             named.setdefault(record.id, {})[record] = _fold_of(history, record)
     shared = {record_id: folds for record_id, folds in named.items() if len(folds) > 1}
@@ -98,8 +106,10 @@ def _check_ids(
 
 
 def _check_fillers(
-    new: Place, partition: int, former: list[HistoryEntry], final: list[HistoryEntry]
+    site: SimulatedSite, partition: int, histories: dict[Home, list[HistoryEntry]]
 ) -> Iterator[CheckFailure]:
+    new = site.leading
+    final = histories[new.home]
     takeovers = [row for row in final if row.is_takeover]
     wanted = [(str(row.number), str(row.document["epoch"]), row.document["site"]) for row in takeovers]
     for topic in PLAIN_TOPICS:
@@ -112,7 +122,13 @@ def _check_fillers(
             continue
         for takeover, filler in zip(takeovers, fillers, strict=True):
             index = int(header_of(filler, "fn-continues-after"))
-            if former[:index] != final[:index]:
+            former = histories[site.takeovers[takeover.document["epoch"] - 2].old.home]
+            # A site that is lost during a switchover to it may lack the end of the history that it was to continue.
+            has_led = takeover.document["epoch"] == 2 or any(
+                row.is_takeover and row.document["epoch"] == takeover.document["epoch"] - 1 for row in former
+            )
+            shared = index if has_led else min(index, len(former))
+            if former[:shared] != final[:shared]:
                 yield CheckFailure("CONTINUES_AFTER", where, f"the histories already differ at index {index}")
             elif index != (last := _last_before(final, takeover)):
                 yield CheckFailure("CONTINUES_AFTER", where, f"{index} instead of {last}")

@@ -8,7 +8,7 @@ from finality.core.log.accept_input import Home
 from finality.core.log.control_topic import ControlLog
 from finality.core.log.genesis import decode_genesis
 from finality.core.log.partition_copy import InputTail, LogTail, Tail
-from finality.core.records import COPY, decode_copy
+from finality.core.records import COPY, CopyMark, Record, decode_copy
 from finality.lab.simulation.models.kafka import ModelAppender, ModelCluster, ModelReader
 from finality.lab.simulation.models.network import NetworkLink
 from finality.lab.simulation.scheduler import MS
@@ -73,7 +73,7 @@ def copier_of(
         tip = first_tip(genesis, decode_genesis(genesis), partition)
         tails[partition] = Tails(InputTail(there, chained=False), LogTail(there, tip))
         for topic, tail in (("input", tails[partition].input), ("log", tails[partition].log)):
-            starts[topic][partition], ends[topic][partition] = _resume(far, topic, partition, tail)
+            starts[topic][partition], ends[topic][partition] = _resume(near, far, topic, partition, tail)
     ports = CopierInterfaces(
         source_input=open_reader(process, near, "input", starts["input"]),
         source_log=open_reader(process, near, "log", starts["log"]),
@@ -88,14 +88,21 @@ def copier_of(
     return Copier(here, tails, ports, _OPTIONS)
 
 
-def _resume(cluster: ModelCluster, topic: str, partition: int, tail: Tail) -> tuple[int, int]:
-    """Validate the target partition to its end with `tail`, and return the next offsets at the source and the
-    target.
+def _resume(source: ModelCluster, target: ModelCluster, topic: str, partition: int, tail: Tail) -> tuple[int, int]:
+    """Validate the target partition to its end with `tail`, and return the next offsets at the source and the target.
+
+    If the target wrote its last record itself, replication resumes after the source's copy of that record.
     """
-    records = cluster.topics[topic][partition].records
-    start = 0
-    for record in records:
-        mark = decode_copy(dict(record.headers).get(COPY))
-        if not tail.take(record) and mark is not None:
-            start = mark.offset + 1
-    return start, len(records)
+    records = target.topics[topic][partition].records
+    accepted = [record for record in records if not tail.take(record)]
+    if not accepted:
+        return 0, len(records)
+    if (mark := _mark_of(accepted[-1])) is not None:
+        return mark.offset + 1, len(records)
+    there = source.topics[topic][partition].records
+    copies = (row.offset + 1 for row in there if (mark := _mark_of(row)) is not None and mark.position == tail.place)
+    return next(copies, len(there)), len(records)
+
+
+def _mark_of(record: Record) -> CopyMark | None:
+    return decode_copy(dict(record.headers).get(COPY))

@@ -3,17 +3,20 @@
 | finding | meaning |
 | --- | --- |
 | TICK_AHEAD | log time advanced to a time that a quorum of clocks had not reached |
-| LOG_AHEAD | the second site had an outcome before it had the events that caused it (I9) |
+| LOG_AHEAD | a standby had an outcome before it had the events that caused it (I9) |
 """
 
 from __future__ import annotations
+
+from functools import partial
 
 import msgspec
 
 from finality.core.log.accept_blocks import Block, decode_log_record
 from finality.core.log.partition_copy import InputTail
-from finality.core.records import KIND, TICK, Record
+from finality.core.records import COPY, KIND, TICK, Record
 from finality.lab.simulation.models.kafka import Partition
+from finality.lab.simulation.places import Place
 from finality.lab.simulation.scheduler import SECOND
 from finality.lab.simulation.simulated_process import WALL
 from finality.lab.simulation.simulated_site import PARTITIONS, VOTERS, SimulatedSite
@@ -29,7 +32,7 @@ class TickWatch:
         self._site = site
         self._before: list[tuple[int, int]] = []  # Pairs of a time and the quorum's clock error at that time.
         self.findings: list[CheckFailure] = []
-        site.cluster.watch = self._see
+        site.cluster.watches.append(self._see)
 
     def note_clocks(self) -> None:
         """Record the quorum's clock error.
@@ -57,20 +60,28 @@ class TickWatch:
 
 
 class CopyWatch:
-    """Compares every block written at the second site with how far that site's input has been copied."""
+    """Compares every block that is copied to a site with how far that site's input has been copied."""
 
     def __init__(self, site: SimulatedSite) -> None:
         self.findings: list[CheckFailure] = []
         if site.second is not None:
-            self._inputs = [InputTail(site.second.home) for _ in range(PARTITIONS)]
-            site.second.cluster.watch = self._see
+            for place in site.places:
+                self._watch(place)
+            site.on_new_place.append(self._watch)
 
-    def _see(self, place: Partition, record: Record) -> None:
+    def _watch(self, place: Place) -> None:
+        inputs = [InputTail(place.home, chained=False) for _ in range(PARTITIONS)]
+        for tail, partition in zip(inputs, place.cluster.topics["input"], strict=True):
+            for record in partition.records:
+                tail.take(record)
+        place.cluster.watches.append(partial(self._see, inputs))
+
+    def _see(self, inputs: list[InputTail], place: Partition, record: Record) -> None:
         if place.topic == "input":
-            self._inputs[place.number].take(record)
-        elif place.topic == "log":
+            inputs[place.number].take(record)
+        elif place.topic == "log" and COPY in dict(record.headers):
             block = decode_log_record(record.value)
-            known = self._inputs[place.number].place
+            known = inputs[place.number].place
             if isinstance(block, Block) and block.position > known:
                 self.findings.append(
                     CheckFailure("LOG_AHEAD", f"partition {place.number}", f"{block.position} > {known}")

@@ -11,6 +11,7 @@ from finality.core.log.control_topic import ControlLog
 from finality.core.records import COMMAND, KIND
 from finality.lab.simulation.models.consumer_group import ModelGroup
 from finality.lab.simulation.models.kafka import ModelCluster
+from finality.lab.simulation.places import Takeover
 
 
 class Gap(NamedTuple):
@@ -21,12 +22,25 @@ class Gap(NamedTuple):
     upto: int
 
 
+def control_of(cluster: ModelCluster) -> ControlLog:
+    """Return the accepted commands in a site's control topic."""
+    log = ControlLog()
+    for record in cluster.topics["control"][0].records:
+        log.read(record)
+    return log
+
+
+def record_epoch(cluster: ModelCluster, takeover: Takeover) -> None:
+    """Append a takeover's epoch command to a control topic, unless that has reached the epoch."""
+    if control_of(cluster).last[0] < takeover.epoch:
+        site, generation = takeover.new.home
+        value = encode(CommandRecord(epoch=takeover.epoch, number=0, op="epoch", site=site, generation=generation))
+        cluster.append("control", 0, None, value, ((KIND, COMMAND),))
+
+
 def command(cluster: ModelCluster, **fields: Any) -> None:
     """Append a command with the next number to the control topic."""
-    control = ControlLog()
-    for record in cluster.topics["control"][0].records:
-        control.read(record)
-    epoch, number = control.last
+    epoch, number = control_of(cluster).last
     value = encode(CommandRecord(epoch=epoch, number=number + 1, **fields))
     cluster.append("control", 0, None, value, ((KIND, COMMAND),))
 

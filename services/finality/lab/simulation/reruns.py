@@ -62,7 +62,8 @@ class Chains:
 
     def _poll(self) -> None:
         site = self._site
-        if site.takeover not in ("", "planned"):  # A rerun may report before the new site has repeated its request.
+        # After a failover, a rerun may report before the new site has repeated its request.
+        if any(takeover.is_forced for takeover in site.takeovers):
             self._work.unsure |= self._failures.keys()
         for partition in [one for place in site.places for one in place.cluster.topics["commands"]]:
             for record in partition.records:

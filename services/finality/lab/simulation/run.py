@@ -13,15 +13,15 @@ from finality.core.log.genesis import FOLD_VERSION, FOLD_VERSIONS
 from finality.core.records import COMMAND, KIND
 from finality.lab.simulation.check_invariants import Said, have_met, judge, judge_cut
 from finality.lab.simulation.failures.inject import heal, strike
-from finality.lab.simulation.failures.plan import KINDS, ON_DEMAND, Fault, draw_faults, draw_takeover
+from finality.lab.simulation.failures.plan import KINDS, ON_DEMAND, Fault, draw_faults, draw_series, draw_takeover
 from finality.lab.simulation.live_invariants import CopyWatch, TickWatch
 from finality.lab.simulation.long_stop import check_forgotten, stop_and_start
-from finality.lab.simulation.operator import command
+from finality.lab.simulation.operator import command, control_of
 from finality.lab.simulation.reruns import CHAIN_CONTRACT, Chains
 from finality.lab.simulation.scheduler import SECOND, World, on_one_core
 from finality.lab.simulation.signers import can_sign
-from finality.lab.simulation.simulated_site import SimulatedSite
-from finality.lab.simulation.takeover import TAKEOVERS, control_of, has_all_commands
+from finality.lab.simulation.simulated_site import REVERSE_COPIER, SimulatedSite
+from finality.lab.simulation.takeover import TAKEOVERS, has_all_commands
 from finality.lab.simulation.workload import CONTRACTS, LATE_CONTRACT, Work
 from finality.verify import CheckFailure
 
@@ -68,9 +68,12 @@ def run_seed(
     site = SimulatedSite(world, has_second=kind < 0.5, forgets=kind > 0.9, signs=signs, fold=fold)
     struck = draw_faults(world.dice("faults"), kinds, site.names, _LOAD) if faults is None else list(faults)
     if faults is None and site.second is not None:
-        struck = sorted([*struck, *draw_takeover(world.dice("takeover"), TAKEOVERS, _LOAD)])
+        series = [] if set(kinds) & set(ON_DEMAND) else draw_series(world.dice("series"), TAKEOVERS, _LOAD)
+        struck = sorted([*struck, *(series or draw_takeover(world.dice("takeover"), TAKEOVERS, _LOAD))])
     if keep is not None:
         struck = [fault for number, fault in enumerate(struck) if number in keep]
+    if sum(fault.kind == "takeover" for fault in struck) > 1:
+        site.names = (*site.names, REVERSE_COPIER)
     try:
         watches = (TickWatch(site), CopyWatch(site))
         work = Work(world.dice("work"), jobs)
@@ -188,7 +191,7 @@ def _order(site: SimulatedSite, **fields: Any) -> None:
     """Send a command to the active site. During a failover, retry a little later."""
     leading = site.leading
     log = control_of(leading.cluster)
-    if log.active != leading.home:
+    if log.active != leading.home or log.last[0] <= len(site.takeovers):
         site.world.after(SECOND // 2, lambda: _order(site, **fields))
         return
     command(leading.cluster, **fields)

@@ -1,30 +1,30 @@
-"""Simulates a failover to the second site: the operator's commands, and the invariants that must then hold.
+"""Simulates takeovers: the operator's commands, and the invariants that must then hold.
 
 | kind | what happens |
 | --- | --- |
 | planned | the command goes to the active site's control topic, and to the other site's once the copy is complete |
-| lost | the first site is dead and its brokers are unreachable until the faults end; the second is made active |
-| cut | the same, but the first site keeps running and still considers itself active |
-| hasty (only in an explicit fault list) | the second site is made active although the first is healthy |
+| lost | the active site is dead and its brokers are unreachable until the faults end; the other is made active |
+| cut | the same, but the old site keeps running and still considers itself active |
+| hasty (only in an explicit fault list) | the other site is made active although the active one is healthy |
+
+In a series, each takeover starts as early as `next_takeover.py` allows.
 
 A kind such as `cut at copy.submitted` waits until any process reaches that step, for at most the fault's span.
 """
 
 from __future__ import annotations
 
-from finality.core.hashing import encode
 from finality.core.log.accept_input import InputTip, accept_input
-from finality.core.log.commands import CommandRecord, decode_command
-from finality.core.log.control_topic import ControlLog
+from finality.core.log.commands import decode_command
 from finality.core.log.partition_copy import carried
-from finality.core.log.read_entries import LogView
 from finality.core.log.reissued_commands import to_give_again
 from finality.core.records import COMMAND, KIND, Record
 from finality.lab.simulation.check_output_topics import check_output_topics
-from finality.lab.simulation.models.kafka import ModelCluster
-from finality.lab.simulation.operator import command
+from finality.lab.simulation.next_takeover import prepare_takeover
+from finality.lab.simulation.operator import command, control_of, record_epoch
+from finality.lab.simulation.places import Place, Takeover
 from finality.lab.simulation.scheduler import MS, SECOND
-from finality.lab.simulation.simulated_site import PARTITIONS, TAKERS, Place, SimulatedSite
+from finality.lab.simulation.simulated_site import PARTITIONS, STANDBY, TAKERS, VOTERS, SimulatedSite
 from finality.verify import CheckFailure, LogReport, check_log
 
 TAKEOVERS = ("planned", "lost", "cut")
@@ -33,89 +33,90 @@ _UNTOLD = 6 * SECOND
 _ENDS_WITHIN = 4 * SECOND  # A process that has just started reads everything first.
 
 
-def control_of(cluster: ModelCluster) -> ControlLog:
-    """Return the accepted commands in a site's control topic."""
-    log = ControlLog()
-    for record in cluster.topics["control"][0].records:
-        log.read(record)
-    return log
-
-
 def take_over(site: SimulatedSite, kind: str) -> None:
-    """Start a failover of the given kind.
+    """Start a takeover of the given kind after those that are waiting, unless all faults have ended by then.
 
-    The real command is refused under fold version 1. In that case it is retried after the version switch, unless all
-    faults have ended by then.
+    Even the first may have to wait, because the real command is refused under fold version 1.
     """
-    assert site.second is not None
-    if site.takeover or site.met_at:
-        return
-    if any(tip.fold < 2 for tip in site.tips(site.second)):
-        site.world.after(SECOND // 2, lambda: take_over(site, kind))
-        return
-    site.takeover = kind
+    site.waiting_takeovers.append(kind)
+    if len(site.waiting_takeovers) == 1:
+        _start_waiting(site)
+
+
+def _start_waiting(site: SimulatedSite) -> None:
+    while site.waiting_takeovers and not site.met_at:
+        if not prepare_takeover(site, site.waiting_takeovers[0], has_all_commands(site)):
+            site.world.after(100 * MS, lambda: _start_waiting(site))
+            return
+        _start(site, site.waiting_takeovers.pop(0))
+
+
+def _start(site: SimulatedSite, kind: str) -> None:
+    takeover = Takeover(kind, len(site.takeovers) + 2, site.leading, site.other)
     site.world.note(f"takeover.{kind}")
-    first = site.cluster
-    second = site.second.cluster
-    order = encode(CommandRecord(epoch=2, number=0, op="epoch", site="dr", generation=1))
-    if kind == "planned":
-        first.append("control", 0, None, order, ((KIND, COMMAND),))
-        _tell_when_copied(site, order)
+    if site.takeovers:
+        site.world.note(f"takeover.{kind}.after.{site.takeover}")
+    if takeover.is_forced and all(tip.boot[:2] in _voters_of(site, takeover.new) for tip in site.tips(takeover.new)):
+        site.world.note("takeover.to_last_leader")
+    site.takeovers.append(takeover)
+    if takeover.is_forced:
+        record_epoch(takeover.new.cluster, takeover)
+        _give_again(site, takeover)
     else:
-        second.append("control", 0, None, order, ((KIND, COMMAND),))
-        _give_again(site)
+        record_epoch(takeover.old.cluster, takeover)
+        _tell_when_copied(site, takeover)
     for name in TAKERS:
-        site.names = (*site.names, name)
-        site.start(name)
+        if name not in site.names:
+            site.names = (*site.names, name)
+            site.start(name)
     if kind in ("lost", "cut"):
-        _part(site, kind)
+        _part(site, takeover)
 
 
-def _part(site: SimulatedSite, kind: str) -> None:
+def _voters_of(site: SimulatedSite, place: Place) -> tuple[str, ...]:
+    return STANDBY if place is site.second else VOTERS
+
+
+def _part(site: SimulatedSite, takeover: Takeover) -> None:
     """Cut all links between the sites."""
     for name in list(site.processes):
         process = site.processes[name]
-        if name[0] == "c":
+        if name[0] in "bc":
             process.kafka.cut_until = _FOREVER  # A copier's `kafka` link leads to the site that it reads from.
         else:
             process.far.cut_until = _FOREVER
-            if kind == "lost" and site.place_of(name) is site.places[0]:
+            if takeover.kind == "lost" and site.place_of(name) is takeover.old:
                 site.kill(name)
 
 
-def _tell_when_copied(site: SimulatedSite, order: bytes) -> None:
-    """Append the command to the second site's control topic once every partition of its log contains it."""
-    assert site.second is not None
-    if all(_is_passed_on(site, partition) for partition in range(PARTITIONS)):
-        site.second.cluster.append("control", 0, None, order, ((KIND, COMMAND),))
-    else:
-        site.world.after(100 * MS, lambda: _tell_when_copied(site, order))
-
-
-def _is_passed_on(site: SimulatedSite, partition: int) -> bool:
-    """Return whether this partition of the second site's log names that site as active."""
-    place = site.second
-    assert place is not None
-    records = place.cluster.topics["log"][partition].records
-    view = LogView(site.genesis, partition, place.home)
-    for record in records:
-        view.read(record)
-    return view.tip.active == place.home
-
-
-def _give_again(site: SimulatedSite) -> None:
-    """Reissue the commands that only some partitions had processed, once copying has ended in all partitions."""
-    assert site.second is not None
-    place = site.second
-    commands = [_commands_in(place, partition) for partition in range(PARTITIONS)]
-    if not all(max(rows, default=(0, 0)) >= (2, 0) for rows in commands):
-        site.world.after(100 * MS, lambda: _give_again(site))
+def _tell_when_copied(site: SimulatedSite, takeover: Takeover) -> None:
+    """Append the command to the new site's control topic once every partition of its log contains it."""
+    if takeover is not site.takeovers[-1]:
         return
-    before = [{at: value for at, value in rows.items() if at < (2, 0)} for rows in commands]
-    given = [row.value for row in control_of(place.cluster).commands]
-    for missing in to_give_again((), before, given):
+    if site.has_led(takeover.new):
+        record_epoch(takeover.new.cluster, takeover)
+    else:
+        site.world.after(100 * MS, lambda: _tell_when_copied(site, takeover))
+
+
+def _give_again(site: SimulatedSite, takeover: Takeover) -> None:
+    """Reissue the commands that only some partitions had processed, once copying has ended in all partitions."""
+    place = takeover.new
+    start = (takeover.epoch, 0)
+    commands = [_commands_in(place, partition) for partition in range(PARTITIONS)]
+    if not all(max(rows, default=(0, 0)) >= start for rows in commands):
+        site.world.after(100 * MS, lambda: _give_again(site, takeover))
+        return
+    before = [{at: value for at, value in rows.items() if at < start} for rows in commands]
+    for missing in to_give_again((), before, _commands_of_epoch(site)):
         site.world.note("takeover.given_again", missing.op)
         command(place.cluster, **{name: getattr(missing, name) for name in missing.__struct_fields__[2:]})
+
+
+def _commands_of_epoch(site: SimulatedSite) -> list[bytes]:
+    """Return the commands of the latest epoch in the active site's control topic."""
+    epoch = len(site.takeovers) + 1
+    return [row.value for row in control_of(site.leading.cluster).commands if row.place[0] == epoch]
 
 
 def _commands_in(place: Place, partition: int) -> dict[tuple[int, int], bytes]:
@@ -129,10 +130,9 @@ def _commands_in(place: Place, partition: int) -> dict[tuple[int, int], bytes]:
 
 
 def has_all_commands(site: SimulatedSite) -> bool:
-    """Return whether all partitions of the second site have the same contracts, including all in its control topic."""
-    assert site.second is not None
-    wanted = {_contract(row.value) for row in control_of(site.second.cluster).commands}
-    found = [set(map(_contract, _commands_in(site.second, number).values())) for number in range(PARTITIONS)]
+    """Return whether all partitions of the active site have the same contracts, including all of its epoch."""
+    wanted = set(map(_contract, _commands_of_epoch(site)))
+    found = [set(map(_contract, _commands_in(site.leading, number).values())) for number in range(PARTITIONS)]
     return all(row == found[0] and row >= wanted for row in found)
 
 
@@ -152,10 +152,8 @@ def meet_again(site: SimulatedSite) -> None:
 
 
 def _tell_old_site(site: SimulatedSite) -> None:
-    if site.takeover in ("lost", "cut", "hasty") and site.second is not None:
-        order = control_of(site.second.cluster).order
-        if order is not None and control_of(site.cluster).order is None:
-            site.cluster.append("control", 0, None, order.value, ((KIND, COMMAND),))
+    if site.takeovers and site.takeovers[-1].is_forced:
+        record_epoch(site.other.cluster, site.takeovers[-1])
 
 
 def accepted_input(place: Place, partition: int) -> list[Record]:
@@ -179,12 +177,12 @@ def _has_just_woken(site: SimulatedSite, author: str, at: int) -> bool:
     return process is not None and 0 <= at - process.wakes_at < SECOND
 
 
-def check_passed_on(site: SimulatedSite, partition: int, new: LogReport) -> list[CheckFailure]:
+def check_passed_on(site: SimulatedSite, takeover: Takeover, partition: int, new: LogReport) -> list[CheckFailure]:
     """Check that the old site's log and output topics are consistent after a failover.
 
     After a planned switchover, it must also be a prefix of the new site's log, and must end with the epoch command.
     """
-    old = site.places[0]
+    old = takeover.old
     topics = old.cluster.topics
     report = check_log(
         site.genesis, partition, old.home, *(topics[name][partition].records for name in ("input", "log"))
@@ -193,7 +191,9 @@ def check_passed_on(site: SimulatedSite, partition: int, new: LogReport) -> list
     findings = [row._replace(place=f"old site, {row.place}") for row in findings]
     # Input after the end of this log is certified by the new site.
     findings = [row for row in findings if row.name != "BEHIND"]
-    if site.takeover != "planned":
+    if old not in site.places:  # Its projector was stopped when the site got new topics.
+        findings = [row for row in findings if row.name != "PLAIN_BEHIND"]
+    if takeover.is_forced:
         place = topics["log"][partition]
         late = [  # A process cannot recall a record that the network still holds.
             at

@@ -60,13 +60,18 @@ def _start_takeover(site: SimulatedSite, fault: Fault, span: int) -> None:
         take_over(site, kind)
         return
 
-    def at_step() -> None:
-        if not site.takeover:
-            site.world.note(f"takeover-at.{step}")
+    is_due = True
+
+    def start(is_at_step: bool) -> None:
+        nonlocal is_due
+        if is_due:
+            is_due = False
+            if is_at_step:
+                site.world.note(f"takeover-at.{step}")
             take_over(site, kind)
 
-    site.world.traps[step] = at_step
-    site.world.after(span, lambda: take_over(site, kind))
+    site.world.traps[step] = lambda: start(True)
+    site.world.after(span, lambda: start(False))
 
 
 def _lay_trap(site: SimulatedSite, fault: Fault, span: int) -> None:

@@ -21,7 +21,7 @@
 | recreate | a fully read source topic is deleted and created again (only with one site) |
 | state-file | a replica dies, and its state files are lost, truncated, swapped or replaced before it restarts |
 | long-stop | at the end, the site stops for 1, 8 or 30 days; see `long_stop.py` (only with one site) |
-| takeover | the second site becomes active; `step` gives the kind of failover, and may name a step (`takeover.py`) |
+| takeover | the other site becomes active; `step` gives the kind, and may name a step (`takeover.py`) |
 | overtake (only on request) | unread source records are deleted; ingest stops until a command declares the gap |
 | truncate (only on request) | the log loses its last records; all that read them must stop with a named error |
 """
@@ -68,6 +68,7 @@ STEPS = {
     "d": (),
     "j": (),
 }
+_PAUSES_S = (0.02, 0.1, 0.2, 0.4, 1.0, 2.0)  # between the takeovers of a series
 _VOTERS = ("skew", "twin", "liar")
 _FOR_ALL = ("duplicate", "disk-slow", "retention", "compaction", *ON_DEMAND)
 # A quorum tolerates one faulty voter. Two could move log time, so these faults all hit the same voter.
@@ -138,3 +139,14 @@ def draw_takeover(dice: Random, kinds: Sequence[str], seconds: float) -> list[Fa
         return [Fault(at, "takeover", "", 0.0, kind)]
     step = dice.choice(STEPS[dice.choice("ripc")])
     return [Fault(at, "takeover", "", 1.0, f"{kind} at {step}")]
+
+
+def draw_series(dice: Random, kinds: Sequence[str], seconds: float) -> list[Fault]:
+    """Draw two to five takeovers in quick succession, or in three of four cases none."""
+    faults = []
+    at = (0.1 + 0.3 * dice.random()) * seconds
+    for _ in range(dice.randint(2, 5) if dice.random() < 0.25 else 0):
+        kind = "planned" if dice.random() < 0.25 else dice.choice(tuple(kinds))
+        faults.append(Fault(round(at, 3), "takeover", "", 0.0, kind))
+        at += dice.choice(_PAUSES_S) * (0.5 + dice.random())
+    return faults

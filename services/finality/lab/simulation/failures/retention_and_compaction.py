@@ -13,20 +13,23 @@ from finality.core.log.read_entries import LogView
 from finality.core.quorum.state_topic import Contents, decode_commit
 from finality.core.records import COPY, decode_copy
 from finality.core.results.output_record import index_of
+from finality.lab.simulation.reread_sources import not_replicated
 from finality.lab.simulation.scheduler import MS
-from finality.lab.simulation.simulated_site import Projection, SimulatedSite, owed_sources
+from finality.lab.simulation.simulated_site import Projection, SimulatedSite
 
 
 def compact(site: SimulatedSite) -> None:
     """Compact the `state` topic at both sites."""
-    for cluster in filter(None, (site.cluster, site.second and site.second.cluster)):
-        for place in cluster.topics["state"]:
-            place.compact()
+    for place in site.places:
+        for partition in place.cluster.topics["state"]:
+            partition.compact()
 
 
 def retire(site: SimulatedSite, until: int) -> None:
     """Delete the source and input records that are no longer needed. Retry until the time `until`, in ns."""
-    owed = owed_sources(site) if site.second is not None else {}
+    if site.is_series:  # New topics are copied from the start, because the model has no copy of a saved state.
+        return
+    owed = not_replicated(*site.places) if site.second is not None else {}
     for place in site.group.places:
         resume = site.group.resume(place)
         until_there = min(resume, owed.get((place.topic_id, place.partition), resume))

@@ -86,6 +86,11 @@ class ModelGroup:
             if owner is member:
                 self._owners[place] = None
 
+    def expire_dead(self) -> None:
+        """Remove the members whose process was killed, as if their sessions had timed out."""
+        for member in [member for member in self._heard if member.is_dead]:
+            self.leave(member)
+
     def commit(self, member: ModelGroupReader, offsets: Sequence[tuple[SourcePartition, int]]) -> None:
         """Commit offsets. Raises `Retry` unless the member owns all these partitions."""
         if any(self._owners[_name_of(place)] is not member for place, _ in offsets):
@@ -106,10 +111,16 @@ class ModelGroupReader:
         self._owed = owed
         self._group = group
         self._world = group.cluster.world
+        self._task = self._world.running
         self._link = link
         self._held: dict[SourcePartition, int] = {}
         self._opened: list[tuple[SourcePartition, int]] = []
         self._closed: list[SourcePartition] = []
+
+    @property
+    def is_dead(self) -> bool:
+        """Whether the process that created this reader was killed."""
+        return self._task is not None and self._task.is_killed
 
     def poll(self, limit: int, timeout_s: float) -> list[RawRecord]:
         """Return up to `limit` records from the currently assigned partitions."""

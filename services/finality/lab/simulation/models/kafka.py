@@ -83,7 +83,7 @@ class ModelCluster:
     """A cluster, with its topics by name.
 
     `twice` is the probability that an append is written twice, and `holes` that a new producer's first record is lost.
-    `watch` is called for every record that is written.
+    Each of `watches` is called for every record that is written.
     """
 
     def __init__(self, world: World, topics: Mapping[str, int]) -> None:
@@ -91,7 +91,7 @@ class ModelCluster:
         self.topics = {topic: [Partition(topic, n) for n in range(count)] for topic, count in topics.items()}
         self.twice = 0.0
         self.holes = 0.0
-        self.watch: Callable[[Partition, Record], None] = lambda partition, record: None
+        self.watches: list[Callable[[Partition, Record], None]] = []
 
     def behave(self) -> None:
         """Stop injecting duplicates and holes."""
@@ -116,7 +116,8 @@ class ModelCluster:
         place.landed.append(self.world.now)
         place.sent.append(sent or self.world.now)
         place.authors.append(author)
-        self.watch(place, record)
+        for watch in self.watches:
+            watch(place, record)
         for reader in place.readers:
             reader.hear()
         return offset
