@@ -15,6 +15,7 @@ from typing import Any
 from finality.core.errors import Rejected
 from finality.core.event import MAX_METRIC, MAX_REASON, UNREADABLE
 from finality.sources.canonical_parsing.key import shown
+from finality.sources.declared.missing_values import PLACEHOLDERS, is_missing
 from finality.sources.declared.paths import embedded, scalar_text
 from finality.sources.declared.schema import Take
 from finality.sources.reading.descriptions import url_of
@@ -23,7 +24,6 @@ from finality.sources.reading.payload import clip
 
 Convert = Callable[[Any, list[str]], Any]  # Gives the converted value or None, and notes what is unknown.
 
-NULLS = ("NULL", "null", "\\N", "None", "NaT", "NA", "N/A", "#N/A")  # How exports write a missing number or time.
 _NUMBER = re.compile(r"[-+]?(?:[0-9]{1,40}(?:\.[0-9]{0,40})?|\.[0-9]{1,40})(?:[eE][-+]?[0-9]{1,3})?", re.ASCII)
 _THOUSANDS = re.compile(r"[-+]?[1-9][0-9]{0,2}(?:,[0-9]{2,3}){0,12},[0-9]{3}(?:\.[0-9]+)?", re.ASCII)
 _ROUNDED = re.compile(r"[0-9](?:[.,][0-9]+)?[eE]\+[0-9]{2}", re.ASCII)
@@ -136,7 +136,7 @@ def metric(take: Take, field: str, decimal: str) -> Convert:
         written = "" if number is None else f"{number:f}"
         if written and len(written) <= MAX_METRIC:
             return written
-        if value not in NULLS:
+        if not is_missing(value, PLACEHOLDERS):
             hint = _comma_advice(value.strip(), decimal) if type(value) is str else ""
             unknown.append(f"{field} is not a plain number of at most {MAX_METRIC} digits{hint}")
             return UNREADABLE
@@ -152,7 +152,7 @@ def whole(take: Take, field: str, most: int, kind: type, decimal: str) -> Conver
     def convert(value: Any, unknown: list[str]) -> Any:
         if is_plain and type(value) is int and 0 <= value <= most:
             return kind(value)
-        if value in NULLS:
+        if is_missing(value, PLACEHOLDERS):
             return None
         number = _number(id_text(value, field) if type(value) in (str, float) else value, take, decimal)
         if number is None or not 0 <= number <= most or number != int(number):

@@ -31,12 +31,13 @@ from finality.core.event import (
 from finality.sources.base import Keys
 from finality.sources.declared import conversions
 from finality.sources.declared.conversions import Convert, id_text
+from finality.sources.declared.missing_values import NULLS, PLACEHOLDERS, is_missing
 from finality.sources.declared.paths import Context, Getter, compile_path, embedded, scalar_text
 from finality.sources.declared.run_times import apply_duration, duration_reader, ending_paths
 from finality.sources.declared.schema import Fields, Spec, Take, Value
 from finality.sources.declared.times import time_reader
 from finality.sources.declared.validation_errors import Problems
-from finality.sources.declared.values import as_take, compile_condition, compile_origin, compile_value, lookup
+from finality.sources.declared.values import as_take, compile_condition, compile_origin, compile_value, status_lookup
 from finality.sources.reading.descriptions import MAX_ERROR_TEXT
 from finality.sources.reading.payload import clip
 
@@ -120,7 +121,8 @@ class EventCompiler:
                     fields[name] = value
             for step in steps:
                 step(item, context, fields, unknown)
-            if word in starts_on and "at" in fields and fields["phase"] not in ENDED:
+            is_start = starts_on and word and (word.lower(), fields["phase"]) in starts_on
+            if is_start and "at" in fields and fields["phase"] not in ENDED:
                 fields.setdefault("start", fields["at"])
             if (length := fields.pop("duration", None)) and fields.get("phase") in ENDED:
                 apply_duration(fields, int(length), unknown)
@@ -138,18 +140,21 @@ class EventCompiler:
 
         return build
 
-    def _start_statuses(self) -> frozenset[str]:
-        """The statuses of `startsOn`. With record types, a status may belong to another type, so it is not checked."""
+    def _start_statuses(self) -> frozenset[tuple[str, str]]:
+        """Return each status of `startsOn` in lower case, with its phase, which differs if the map tells cases apart.
+
+        With record types, a status may belong to another type, so it is not checked.
+        """
+        find = _phase_lookup(as_take(self._given["phase"][1])) if "phase" in self._given else _own_phase
         if self._starts_on and not self._has_types:
             place = ("spec", "startsOn")
             if not {"at", "phase"} <= self._given.keys():
                 self._problems.add(place, "needs the keys 'at' and 'phase'", "map the record's time and status")
                 return frozenset()
-            table = as_take(self._given["phase"][1]).map
             for word in self._starts_on:
-                if (lookup(table) if table else _own_phase)(word) in (None, IGNORE, *ENDED):
+                if find(word) in (None, IGNORE, *ENDED):
                     self._problems.add(place, f"{word[:40]!r} is not the status of an open run", "map it to RUNNING")
-        return frozenset(self._starts_on)
+        return frozenset((word.lower(), find(word) or "UNKNOWN") for word in self._starts_on)
 
     def _field(self, name: str, value: Any) -> None:
         if name in _TEXTS or name in _OTHERS:
@@ -240,7 +245,7 @@ class EventCompiler:
         get: Getter = _nothing
         with self._problems.at(place):
             _check_options(take, ())
-            get = compile_origin(take, "phase")
+            get = compile_origin(take, "phase", PLACEHOLDERS)
         targets: dict[Place, Any] = {("map", word): target for word, target in take.map.items()}
         targets |= {("default",): take.default, ("value",): None if take.map else take.value}
         for inner, target in targets.items():
@@ -248,7 +253,7 @@ class EventCompiler:
                 near = get_close_matches(str(target).upper(), _TARGETS, 1)
                 hint = f"did you mean {near[0]!r}?" if near else f"use one of {', '.join(_TARGETS)}"
                 self._problems.add((*place, *inner), f"{str(target)[:40]!r} is not a phase", hint)
-        find = lookup(take.map) if take.map else _own_phase
+        find = _phase_lookup(take)
         default = take.default
 
         def phase_of(item: Any, context: Context, unknown: list[str]) -> dict[str, Any] | None:
@@ -319,6 +324,10 @@ def _unchanged(value: Any, unknown: list[str]) -> Any:
     return value
 
 
+def _phase_lookup(take: Take) -> Callable[[str], str | None]:
+    return status_lookup(take.map) if take.map else _own_phase
+
+
 def _own_phase(word: str) -> str | None:
     return word.upper() if word.upper() in _TARGETS else None
 
@@ -343,7 +352,7 @@ def _check_options(take: Take, allowed: tuple[str, ...]) -> None:
 def _getter(value: Value, field: str, allowed: tuple[str, ...] = ()) -> Getter:
     take = as_take(value)
     _check_options(take, allowed)
-    return compile_value(take, field)
+    return compile_value(take, field, PLACEHOLDERS if allowed else NULLS)  # Only numbers and times have options.
 
 
 def _copier(get: Getter, convert: Convert, box: str) -> Callable[[Any, Context, list[str]], dict[str, Any]]:
@@ -351,7 +360,7 @@ def _copier(get: Getter, convert: Convert, box: str) -> Callable[[Any, Context, 
 
     def copy(item: Any, context: Context, unknown: list[str]) -> dict[str, Any]:
         members: Mapping[str, Any] = found if type(found := embedded(get(item, context))) is dict else {}
-        names = sorted(name for name, value in members.items() if value is not None and value != "")
+        names = sorted(name for name, value in members.items() if not is_missing(value))
         kept = [name for name in names if 0 < len(name) <= 128 and name.isascii()][:_MAX_COPIED]
         if len(kept) < len(names):
             unknown.append(f"{box}From has more than {_MAX_COPIED} names, or one that is too long or not ASCII")

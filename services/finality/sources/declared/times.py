@@ -22,7 +22,7 @@ from finality.core.errors import Rejected
 from finality.core.event import MAX_TIME
 from finality.core.unusual_spaces import ODD_SPACES
 from finality.sources.canonical_parsing.key import shown
-from finality.sources.declared.conversions import NULLS
+from finality.sources.declared.missing_values import PLACEHOLDERS
 from finality.sources.declared.paths import scalar_text
 from finality.sources.declared.schema import Take
 from finality.sources.reading.non_iso_times import MONTH_NUMBERS, as_iso
@@ -36,7 +36,7 @@ _BY_LENGTH = {10: "s", 13: "ms", 16: "us", 19: "ns"}
 _FINER = ("s", "ms", "ms", "ms", "us", "us", "us", "ns", "ns", "ns")
 _COUNT = re.compile(r"([0-9]{1,19})(?:\.([0-9]{1,30}))?", re.ASCII)
 _USUAL = re.compile(r"(2[01]\d\d-\d\d-\d\dT\d\d):([0-5]\d):([0-5]\d)(?:\.(\d{1,9}))?(Z|[-+]\d\d:\d\d)", re.ASCII)
-_UNSET = (*NULLS, "0", "-1", "0.0", "0001-01-01T00:00:00Z", "0000-00-00 00:00:00")
+_UNSET = (*PLACEHOLDERS, "0", "-1", "0.0", "0001-01-01T00:00:00Z", "0000-00-00 00:00:00")
 _PLAIN_SPACES = str.maketrans(dict.fromkeys(ODD_SPACES, " "))  # Browsers put a narrow space before AM and PM.
 _DAY_NUMBER = re.compile(r"[3-6][0-9]{4}(?:[.,][0-9]+)?")  # Spreadsheets count the days since 1900.
 _EXPORT_AS_TEXT = "it looks like a spreadsheet's day number; export the times as text, such as 2026-05-04 17:30:00"

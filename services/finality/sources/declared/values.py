@@ -1,6 +1,6 @@
 """Compiles the values and conditions of a Source document into functions of a record.
 
-Null and the empty string both mean that a value is missing, because CSV cannot tell them apart.
+A getter gives None for a value that `missing_values.py` defines as missing.
 
 Every ingest process must compute the same value from a CEL expression, at a bounded cost. Comprehensions, map literals,
 times and functions that can multiply the size of a string are therefore not available.
@@ -9,7 +9,8 @@ times and functions that can multiply the size of a string are therefore not ava
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Container, Mapping
+from collections import defaultdict
+from collections.abc import Callable, Container, Mapping, Sequence
 from typing import Any
 from urllib.parse import quote
 
@@ -19,6 +20,7 @@ from finality.core.cel import compile_value as compile_expression
 from finality.core.cel import compiled_pattern
 from finality.core.contracts.glob import Glob
 from finality.core.errors import Rejected
+from finality.sources.declared.missing_values import NULLS, is_missing, unlisted
 from finality.sources.declared.paths import Context, Getter, compile_path, headers_of, key_of, scalar_text
 from finality.sources.declared.schema import Condition, Take, Value
 from finality.sources.reading.payload import clip
@@ -45,9 +47,9 @@ def as_take(value: Value) -> Take:
     return value if isinstance(value, Take) else Take(from_=value)
 
 
-def compile_value(take: Take, field: str) -> Getter:
+def compile_value(take: Take, field: str, nulls: frozenset[str] = NULLS) -> Getter:
     """Compile a value into a getter that applies `map` and `default`. Raises ValueError (`reason; suggestion`)."""
-    get = compile_origin(take, field)
+    get = compile_origin(take, field, nulls)
     default = take.default
     if not take.map and default is None:
         return get
@@ -63,21 +65,23 @@ def compile_value(take: Take, field: str) -> Getter:
     return converted
 
 
-def compile_origin(take: Take, field: str) -> Getter:
-    """Compile a value into a getter that returns it as found in the record.
+def compile_origin(take: Take, field: str, nulls: frozenset[str] = NULLS) -> Getter:
+    """Compile a value into a getter that returns it as found in the record. `nulls` are the markers of a missing one.
 
     Raises ValueError (`reason; suggestion`).
     """
-    if take.from_ is not None and take.cel is not None:
-        return compile_cel(take.cel, field, compile_origin(replace(take, cel=None), field))
+    if take.from_ is not None and take.cel is not None:  # An expression sees the record's own text.
+        unchanged = frozenset(() if isinstance(take.from_, str) else ("",))
+        return compile_cel(take.cel, field, compile_origin(replace(take, cel=None), field, unchanged))
     given = [origin for origin in (take.from_, take.join, take.template, take.cel, take.value) if origin is not None]
     if len(given) != 1:
         raise ValueError("must say where its value comes from; use exactly one of from, join, template, cel and value")
-    if isinstance(take.from_, str):
-        return compile_path(take.from_)
+    nulls = unlisted(nulls, take.map)
     if take.from_ is not None:
-        return _first([compile_path(path) for path in take.from_])
-    if take.join is not None:
+        return _first((take.from_,) if isinstance(take.from_, str) else take.from_, nulls)
+    if take.join is not None and field == "phase":
+        return _joined([_first((path,), nulls) for path in take.join], field)
+    if take.join is not None:  # A marker stays a part of an ID or a series, which it helps to tell from others.
         return _joined([compile_path(path) for path in take.join], field)
     if take.template is not None:
         return _filled(take.template, field)
@@ -87,30 +91,54 @@ def compile_origin(take: Take, field: str) -> Getter:
     return lambda item, context: constant
 
 
-def lookup(table: Mapping[str, Any]) -> Callable[[str], Any]:
-    """Build a lookup function for a table whose keys may contain `*`. An exact key wins, then the longest pattern."""
+def lookup(table: Mapping[str, Any], any_case: Container[str] = ()) -> Callable[[str], Any]:
+    """Build a lookup function for a table whose keys may contain `*`. An exact key wins, then the longest pattern.
+
+    The keys in `any_case` match in any letter case.
+    """
     keys = sorted((key for key in table if "*" in key), key=lambda key: (-len(key.replace("*", "")), key))
-    if not keys:
+    if not keys and not any_case:
         return table.get
-    patterns = [(Glob(re.sub(r"[\[?]", r"[\g<0>]", key)), table[key]) for key in keys]
+    lowered = {key.lower(): found for key, found in table.items() if key in any_case}
+    patterns = [(key, Glob(re.sub(r"[\[?]", r"[\g<0>]", key.lower() if key in any_case else key))) for key in keys]
 
     def find(text: str) -> Any:
         if text in table:
             return table[text]
-        return next((found for pattern, found in patterns if pattern.matches(text)), None)
+        lower = text.lower()
+        if lower in lowered:
+            return lowered[lower]
+        return next((table[key] for key, glob in patterns if glob.matches(lower if key in any_case else text)), None)
 
     return find
 
 
-def _first(getters: list[Getter]) -> Getter:
+def status_lookup(table: Mapping[str, Any]) -> Callable[[str], Any]:
+    """Build the lookup of a phase map. A status matches in any letter case unless the map tells the cases apart.
+
+    A code of one letter keeps its case, because systems that have such codes use `T` and `t` for different states.
+    """
+    meanings: defaultdict[str, set[Any]] = defaultdict(set)
+    for key, phase in table.items():
+        meanings[key.lower()].add(phase)
+    return lookup(table, {key for key in table if len(meanings[key.lower()]) == 1 and sum(map(str.isalpha, key)) > 1})
+
+
+def _first(paths: Sequence[str], nulls: frozenset[str]) -> Getter:
+    getters = [compile_path(path) for path in paths]
+
     def first(item: Any, context: Context) -> Any:
         for get in getters:
             value = get(item, context)
-            if value is not None and value != "":
+            if not is_missing(value, nulls):
                 return value
         return None
 
-    return first
+    def only(item: Any, context: Context) -> Any:  # Most values have one path, and every record passes here.
+        value = getters[0](item, context)
+        return None if type(value) is str and value in nulls else value
+
+    return only if len(getters) == 1 else first
 
 
 def _part(value: Any, field: str) -> str:
@@ -163,17 +191,18 @@ def _filled(template: str, field: str) -> Getter:
 def compile_condition(condition: Condition, field: str) -> Test:
     """Compile a condition into a predicate on records. Raises ValueError (`reason; suggestion`)."""
     if isinstance(condition, str):
-        get = compile_cel(condition, field)
-        return lambda item, context: _is_true(get(item, context), field)
+        evaluate = compile_cel(condition, field)
+        return lambda item, context: _is_true(evaluate(item, context), field)
     tests = []
     for path, wanted in sorted(condition.items()):
         texts = [scalar_text(one) or "" for one in (wanted if isinstance(wanted, tuple) else (wanted,))]
-        tests.append((compile_path(path), lookup(dict.fromkeys(texts, True)), "" in texts, "*" in texts))
+        get = _first((path,), unlisted(NULLS, texts))
+        tests.append((get, lookup(dict.fromkeys(texts, True)), "" in texts, "*" in texts))
 
     def holds(item: Any, context: Context) -> bool:
         for get, find, allows_missing, allows_any in tests:
             value = get(item, context)
-            if not (allows_missing if value is None or value == "" else allows_any or find(scalar_text(value) or "")):
+            if not (allows_missing if value is None else allows_any or find(scalar_text(value) or "")):
                 return False
         return True
 

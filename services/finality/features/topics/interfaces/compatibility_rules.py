@@ -16,7 +16,7 @@ from finality.features.topics.interfaces.variants import Sorted, Variant
 from finality.sources.declared.fields import IGNORE
 from finality.sources.declared.schema import Take
 from finality.sources.declared.times import time_reader
-from finality.sources.declared.values import lookup
+from finality.sources.declared.values import lookup, status_lookup
 
 BREAK = "break"
 UNCHECKED = "unchecked"
@@ -125,7 +125,7 @@ def unmapped(records: Sorted, variants: list[Variant], take: Take) -> tuple[set[
     """Return the schema's statuses that a mapping does not know, and whether the schema allows unlisted statuses."""
     first = (take.from_,) if isinstance(take.from_, str) else take.from_
     parts = [first] if first and take.cel is None else [(path,) for path in take.join or ()]
-    find = lookup(take.map) if take.map else lambda word: word.upper() in (*PHASES[1:], IGNORE) or None
+    find = status_lookup(take.map) if take.map else lambda word: word.upper() in (*PHASES[1:], IGNORE) or None
     found: set[str] = set()
     is_open = False
     for variant in variants if parts else ():
