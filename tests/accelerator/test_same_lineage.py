@@ -55,6 +55,7 @@ CHOICES = {
     **dict.fromkeys(("eventTime", "queued_dttm", "run_after", "data_interval_end"), TIMES),
     **dict.fromkeys(("nominalStartTime", "nominalEndTime"), TIMES),
     **dict.fromkeys(("try_number", "retries", "map_index", "rowCount", "size"), COUNTS),
+    "duration": (4.058919, 0.0000005, 1e-7, 90, 0, -1.5, 999_999_999.5, 1e9, 1e300, "2", True),
     **dict.fromkeys(("log_url", "historyUrl", "proxyUrl", "uiWebUrl"), URLS),
 }
 

@@ -179,13 +179,24 @@ fn phase_of(kind: &str, labels: &Pairs) -> Option<(&'static str, &'static str)> 
     })
 }
 
-/// Gives an event the attempt of its Airflow task, and returns the task's ID.
+/// As `start_before` in Python, to which a start before 1970 is left.
+fn start_before(end: i64, seconds: &Value) -> Option<i64> {
+    let Value::Number(text) = *seconds else { return Some(NO_TIME) };
+    let seconds: f64 = text.parse().ok()?;
+    let took_ns = if 0.0 < seconds && seconds < 1e9 { (seconds * 1e6 + 0.5) as i64 * 1_000 } else { 0 };
+    if took_ns == 0 { Some(NO_TIME) } else { (end > took_ns).then(|| end - took_ns) }
+}
+
+/// Gives an event the attempt and the times of its Airflow task, and returns the task's ID.
 fn as_task(event: &mut Event, airflow: &Value, dag_run_id: &str) -> Option<String> {
     let task_id = airflow.text_at(&["task", "task_id"]).filter(|id| !id.is_empty() && !dag_run_id.is_empty())?;
     let instance = airflow.at(&["taskInstance"]);
     event.attempt = instance.count_at(&["try_number"], MAX_ATTEMPT - 1)?.max(1);
     event.max_attempts = airflow.count_at(&["task", "retries"], MAX_ATTEMPT - 1)?.max(0) + 1;
     event.created = time_at(instance, &["queued_dttm"])?;
+    if event.word == "COMPLETE" {
+        event.start = start_before(event.at, instance.at(&["duration"]))?;
+    }
     if event.attempt > event.max_attempts {
         return None;
     }

@@ -3,7 +3,7 @@
 use crate::tree::Value;
 use crate::walk::{Member, Walk, Wanted};
 use pyo3::prelude::*;
-use pyo3::types::{PyBool, PyDict, PyList, PyString};
+use pyo3::types::{PyBool, PyDict, PyFloat, PyList, PyString};
 
 /// A document of more than `most_bytes` is left to Python.
 #[pyclass(frozen)]
@@ -33,7 +33,7 @@ impl Parts {
     }
 }
 
-/// Decodes a value. Fractions and very large numbers are left to Python.
+/// Decodes a value. Exponents and very large numbers are left to Python.
 fn decoded<'py>(walk: &mut Walk, py: Python<'py>, wanted: Option<&Wanted>) -> Option<Bound<'py, PyAny>> {
     match walk.peek()? {
         b'"' => match walk.text()? {
@@ -49,8 +49,11 @@ fn decoded<'py>(walk: &mut Walk, py: Python<'py>, wanted: Option<&Wanted>) -> Op
         b'n' => walk.word(b"null").map(|()| py.None().into_bound(py)),
         first @ (b't' | b'f') => walk.pass().map(|()| PyBool::new(py, first == b't').to_owned().into_any()),
         _ => {
-            let number: i64 = walk.number().filter(|&text| text != "-0")?.parse().ok()?;
-            number.into_pyobject(py).ok().map(Bound::into_any)
+            let text = walk.number().filter(|&text| text != "-0" && text.len() <= 32 && !text.contains(['e', 'E']))?;
+            if text.contains('.') {
+                return Some(PyFloat::new(py, text.parse().ok()?).into_any());
+            }
+            text.parse::<i64>().ok()?.into_pyobject(py).ok().map(Bound::into_any)
         }
     }
 }

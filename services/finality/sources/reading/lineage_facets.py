@@ -37,7 +37,7 @@ _RUN_FACETS = _only(
     airflow=_only(
         dagRun=_DAG_RUN,
         task=_only("task_id", "retries", "queue", "run_as_user"),
-        taskInstance=_only("try_number", "map_index", "queued_dttm", "pool", "log_url"),
+        taskInstance=_only("try_number", "map_index", "queued_dttm", "duration", "pool", "log_url"),
     ),
     airflowDagRun=_only(dagRun=_DAG_RUN),
     airflowState=_only("tasksState"),

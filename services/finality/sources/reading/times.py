@@ -32,6 +32,7 @@ _USUAL = re.compile(r"(20\d\d-\d\d-\d\d)T([01]\d|2[0-3]):([0-5]\d):([0-5]\d)(?:\
 _SIXTY = {f"{number:02}": number for number in range(60)}
 _EPOCH_DAY = date(1970, 1, 1).toordinal()
 _PRECISIONS = ("s", "ms", "ms", "ms", "us", "us", "us", "ns", "ns", "ns")  # indexed by the number of fractional digits
+_LONGEST_S = 10**9
 _UNITS = {"s": 10**9, "ms": 10**6, "us": 10**3, "ns": 1}
 
 
@@ -121,3 +122,22 @@ def epoch(value: int, unit: str) -> tuple[str, str]:
     if not 0 < stamp <= MAX_TIME:
         return UNKNOWN_TIME
     return str(stamp), unit
+
+
+def duration_ns(seconds: object) -> int:
+    """Convert a stated number of seconds, to the microsecond. Return 0 unless it is positive and plausible."""
+    if (type(seconds) is int or type(seconds) is float) and 0 < seconds < _LONGEST_S:
+        return int(seconds * 1e6 + 0.5) * 1_000
+    return 0
+
+
+def shifted(time: str, by_ns: int) -> str:
+    """Move a time. Return "" if it is unknown, or if the result is out of range."""
+    moved = int(time) + by_ns if time else 0
+    return str(moved) if 0 < moved <= MAX_TIME else ""
+
+
+def start_before(end: str, seconds: object) -> str:
+    """Return the start of a run that states its end and its duration, or "" if either is unknown."""
+    took_ns = duration_ns(seconds)
+    return shifted(end, -took_ns) if took_ns else ""

@@ -64,10 +64,8 @@ _FREE = {
 }
 _LISTS = {"AllocTRES", "FailedNode", "Flags", "Licenses", "NodeList", "ReqNodes", "ReqTRES", "Reservation"}
 _TIMES = ("Submit", "Eligible", "Start", "End")
-_NAMES = {
-    name.lower(): name
-    for name in (*COLUMNS, *_FREE, *_LISTS, "ElapsedRaw", "Restarts", "TimelimitRaw", "DerivedExitCode")
-} | {  # as squeue names them
+_FURTHER = ("ElapsedRaw", "Suspended", "Restarts", "TimelimitRaw", "DerivedExitCode", "MaxRSS")
+_NAMES = {name.lower(): name for name in (*COLUMNS, *_FREE, *_LISTS, *_FURTHER)} | {  # as squeue names them
     "name": "JobName",
     "st": "State",
     "submit_time": "Submit",
