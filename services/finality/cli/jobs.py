@@ -239,7 +239,7 @@ def _print_job(answer: Mapping[str, Any]) -> None:
         for item, expected in answer["expected"].items()
     ]
     show_table(("item", "expected", "actual", "verdict"), rows)
-    if advice := what_to_send(answer["outcome"], answer["delta"], answer["actual"]):
+    if advice := what_to_send(answer["key"], answer["outcome"], answer["delta"], answer["actual"]):
         typer.echo(plain(advice))
     attempts = answer.get("attempt_history", ())
     show_attempts(attempts)

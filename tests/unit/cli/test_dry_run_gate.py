@@ -50,7 +50,7 @@ def test_a_date_in_the_future_makes_no_other_run_overdue(tmp_path):
 
 @pytest.mark.parametrize("row", ["1,ok,,2026-05-04T09:00:00Z", "1,ok,2026-05-04T09:00:00Z,"])
 def test_an_unproven_run_says_what_to_send(tmp_path, row):
-    assert "add `start` to the RUNNING event" in gate(tmp_path, [row]).output
+    assert "not reported; map `startedAt`, `startsOn` or `duration`" in gate(tmp_path, [row]).output
 
 
 BEGIN = "2025-10-26T01:00:00"
