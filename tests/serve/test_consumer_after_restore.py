@@ -95,7 +95,7 @@ def test_a_backup_that_is_restored_twice_gets_a_standby_and_switches_over(serve,
     site, config = restored_site(serve, stack1, tmp_path, "second", ("primary", "dr"))
     serve(config, site="dr")
     jobs = saved + send(site, "new", 20)
-    keep_both_tables(config, jobs)
+    read(config, table, jobs)
     assert len(table.undone) == 30
 
     read(config, Table(), jobs, read_at="standby-only")

@@ -87,7 +87,7 @@ public final class OutcomeTable {
             while (Instant.now().isBefore(checkAt)) {
                 var records = kafka.poll(Duration.ofSeconds(1));
                 for (var partition : records.partitions()) {
-                    var entries = records.records(partition).stream().map(Entry::of).toList();
+                    var entries = records.records(partition).stream().map(Entry::new).toList();
                     if (guessed.remove(partition) && !tables.get(partition).isLast(entries.getFirst())) {
                         kafka.seekToBeginning(List.of(partition)); // The offset belongs to another topic.
                     } else {

@@ -15,24 +15,28 @@ import org.slf4j.LoggerFactory;
  * a recent entry to compare.
  */
 final class PartitionTable {
-    private record Position(long index, long epoch, String id, long offset) {}
+    private record Position(String source, long index, long epoch, String id, long offset) {}
 
     private static final Logger LOG = LoggerFactory.getLogger(PartitionTable.class);
 
     private final Connection db;
     private final int partition;
     private Position position;
-    private long sharedIndex; // The last index that the topic and the table are known to share, or 0.
+    private final long firstIndex; // That of the oldest row.
+    private long sharedIndex = -1; // The topic and the table agree up to this index. It is -1 until that is known.
     private boolean wasAtStandby = true;
 
     PartitionTable(Connection db, int partition) throws SQLException {
         this.db = db;
         this.partition = partition;
-        update("INSERT INTO positions VALUES (?, 0, 0, '', -1) ON CONFLICT DO NOTHING", partition);
-        try (var query = prepare("SELECT idx, epoch, id, kafka_offset FROM positions WHERE part = ?", partition);
-                var row = query.executeQuery()) {
+        update("INSERT INTO positions VALUES (?, '', 0, 0, '', -1) ON CONFLICT DO NOTHING", partition);
+        var sql = """
+                SELECT source, idx, epoch, id, kafka_offset, (SELECT min(idx) FROM outcomes WHERE part = positions.part)
+                FROM positions WHERE part = ?""";
+        try (var query = prepare(sql, partition); var row = query.executeQuery()) {
             row.next();
-            position = new Position(row.getLong(1), row.getLong(2), row.getString(3), row.getLong(4));
+            position = new Position(row.getString(1), row.getLong(2), row.getLong(3), row.getString(4), row.getLong(5));
+            firstIndex = row.getLong(6);
         }
         db.commit();
     }
@@ -44,7 +48,7 @@ final class PartitionTable {
                         part INTEGER, idx BIGINT, id TEXT, kind TEXT, job TEXT, outcome TEXT, PRIMARY KEY (part, idx))""");
             statement.execute("""
                     CREATE TABLE IF NOT EXISTS positions (
-                        part INTEGER PRIMARY KEY, idx BIGINT, epoch BIGINT, id TEXT, kafka_offset BIGINT)""");
+                        part INTEGER PRIMARY KEY, source TEXT, idx BIGINT, epoch BIGINT, id TEXT, kafka_offset BIGINT)""");
         }
         db.commit();
     }
@@ -67,24 +71,31 @@ final class PartitionTable {
         for (var entry : entries) {
             if (entry.index() <= position.index() && isStored(entry)) {
                 sharedIndex = entry.index();
-            } else if (sharedIndex > 0 || position.index() == 0) {
+            } else if (sharedIndex >= 0) {
                 append(entry);
-            } else if (entry.index() >= position.index()) {
+            } else if (position.index() == 0 || withdrawsEveryRow(entry)) {
+                sharedIndex = 0;
+                append(entry);
+            } else if (entry.index() >= (entry.isFiller() ? position.index() : firstIndex)) {
                 throw new CannotContinue(("partition %d of this topic has none of the stored entries, which end at index"
                         + " %d; read at a site that has them, or delete the partition's rows and position to start again")
                         .formatted(partition, position.index()));
             }
         }
-        update("UPDATE positions SET idx = ?, epoch = ?, id = ?, kafka_offset = ? WHERE part = ?",
-                position.index(), position.epoch(), position.id(), position.offset(), partition);
+        update("UPDATE positions SET source = ?, idx = ?, epoch = ?, id = ?, kafka_offset = ? WHERE part = ?",
+                position.source(), position.index(), position.epoch(), position.id(), position.offset(), partition);
         db.commit();
+    }
+
+    private boolean withdrawsEveryRow(Entry entry) {
+        return entry.source().equals(position.source()) && entry.epoch() > position.epoch() && entry.withdraws(firstIndex);
     }
 
     private void append(Entry entry) throws SQLException {
         if (sharedIndex < position.index()) {
             if (entry.epoch() < position.epoch()) {
-                throw new CannotContinue(
-                        "partition %d of this topic ends with withdrawn entries; read at the other site".formatted(partition));
+                throw new CannotContinue(("partition %d of this topic has another history of an earlier epoch; read at the"
+                        + " other site, or delete the partition's rows and position to start again").formatted(partition));
             }
             var count = update("DELETE FROM outcomes WHERE part = ? AND idx > ?", partition, sharedIndex);
             LOG.warn("Undid {} withdrawn rows of partition {}", count, partition);
@@ -93,9 +104,12 @@ final class PartitionTable {
             LOG.warn("This site was active at index {} of partition {}; read at the standby", entry.index(), partition);
         }
         wasAtStandby = entry.isAtStandby();
+        var value = entry.value();
+        var kind = entry.isFiller() ? "filler" : value.required("kind").asString();
+        var outcome = entry.isFiller() ? null : value.required("outcome").asString();
         update("INSERT INTO outcomes VALUES (?, ?, ?, ?, ?, ?)",
-                partition, entry.index(), entry.id(), entry.kind(), entry.job(), entry.outcome());
-        position = new Position(entry.index(), entry.epoch(), entry.id(), entry.offset());
+                partition, entry.index(), entry.id(), kind, entry.record().key(), outcome);
+        position = new Position(entry.source(), entry.index(), entry.epoch(), entry.id(), entry.record().offset());
         sharedIndex = entry.index();
     }
 
