@@ -217,6 +217,9 @@ class OutcomeConsumer:
             if not is_behind:
                 partition.moved_at_s = monotonic()
             elif self._caught_up_at_s - partition.moved_at_s > _STALLED_S:
+                _LOG.warning(
+                    "site %s has delivered nothing for %g s, so the consumer reconnects", feed.site, _STALLED_S
+                )
                 self._reset(feed.site)
             return
         partition.feed = None
@@ -227,14 +230,15 @@ class OutcomeConsumer:
                 partition.position = start.position
             self._clients.start(start.partition, start.offset)
             partition.feed = Feed(source, start)
-            partition.moved_at_s = monotonic()
+            partition.started_at_s = partition.moved_at_s = monotonic()
 
     def _note_progress(self, partition: PartitionState, sites: Mapping[str, SiteState]) -> None:
         """Record that a partition has nothing left to read, or else why it waits."""
         if partition.feed is not None and partition.unread(sites) == 0:
             partition.progress_at_s = monotonic()
         warning = partition.missing or partition.choice.warning
-        if self._caught_up_at_s - partition.progress_at_s > NOTICE_S + 1 and not warning.startswith("waiting"):
+        idle_s = self._caught_up_at_s - max(partition.progress_at_s, partition.started_at_s)
+        if idle_s > NOTICE_S + 1 and not warning.startswith("waiting"):
             source = partition.choice.source
             warning = f"waiting for {f'site {source.site}' if source else 'any site'} to deliver the next entries"
         partition.warning = warning

@@ -35,8 +35,8 @@ class PartitionStatus(msgspec.Struct, frozen=True):
 class PartitionState:
     """The consumer's state for one partition. Times in seconds are monotonic.
 
-    `moved_at_s` is when the feed last had no record to wait for, and `missing` describes the records that no site has
-    had since `missing_since_s`.
+    The feed was started at `started_at_s`, and last had no record to wait for at `moved_at_s`. `missing` is a warning
+    about the records that no site has had since `missing_since_s`.
     """
 
     number: int
@@ -45,6 +45,7 @@ class PartitionState:
     choice: Choice = field(default_factory=Choice)
     feed: Feed | None = None
     warning: str = ""
+    started_at_s: float = 0.0
     moved_at_s: float = 0.0
     progress_at_s: float = field(default_factory=monotonic)
     missing: str = ""

@@ -29,9 +29,9 @@ BROKER = {
 
 @pytest.fixture(scope="module")
 def racks(tmp_path_factory):
-    """A cluster of two brokers, the second of which is in the rack `near`."""
+    """A cluster of three brokers, the second of which is in the rack `near`."""
     folder = tmp_path_factory.mktemp("racks")
-    with Stack.start(folder, "racks", brokers=2, with_dr=False, overrides=BROKER, tied=True) as stack:
+    with Stack.start(folder, "racks", brokers=3, with_dr=False, overrides=BROKER, tied=True) as stack:
         follower = stack.brokers()[1]
         follower.kill()
         with (stack.home / "config" / f"{follower.name}.properties").open("a") as settings:
