@@ -65,4 +65,4 @@ def standing_miss_of(row: Row) -> str:
 
 def advice_on(run: StoredRun) -> str:
     """What the run is waiting for, or else what its producer must send so that it can be judged."""
-    return waits_for(run) or (what_to_send(run.key, run.outcome, run.delta, run.actual) if run.actual else "")
+    return waits_for(run) or (what_to_send(run.job, run.outcome, run.delta, run.actual) if run.actual else "")

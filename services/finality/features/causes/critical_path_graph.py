@@ -310,7 +310,7 @@ def _unknown(run: StoredRun, life: list[Moment], usual_runs: int) -> Iterator[st
     names = {"created": "creation", "bound": "binding to a node", "started": "start", "ended": "end"}
     if missing := [name for kind, name in names.items() if kind not in kinds]:
         yield f"The source has not reported the time of: {', '.join(missing)}."
-    if advice := what_to_send(run.key, run.outcome, run.delta, run.actual):
+    if advice := what_to_send(run.job, run.outcome, run.delta, run.actual):
         yield f"The run is UNPROVEN: {advice}."
     if (run.attempts or 0) > max(kinds.count("started"), 1):
         yield f"The graph shows the start of {kinds.count('started')} of {run.attempts} attempts."

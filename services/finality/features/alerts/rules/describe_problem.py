@@ -98,7 +98,7 @@ def with_remarks(
         f"{lost} may have been lost while Finality could not receive reports" * (GAP_IN_REPORTS in run.marks),
         hint,
         f"at least {streak} runs in a row missed the contract" if streak > 1 else "",
-        "" if run.standing_failure else what_to_send(run.key, run.miss, run.delta, run.actual),
+        "" if run.standing_failure else what_to_send(run.job, run.miss, run.delta, run.actual),
         missed_slot_of(run).remarks if run.reason == "NEVER_BEGAN" else "",
     )
     if not downstream:
