@@ -3,7 +3,7 @@
 # data. For real jobs, use deploy/compose/small.yaml, or add deploy/compose/secured/compose.yaml.
 # To run finality commands on the host: export FINALITY_CONFIG=deploy/compose/host.toml
 # Every service follows the role of its site, so a takeover needs only the commands in docs/recover/TAKEOVER.md.
-# On the network `link`, each site reaches the other's Kafka. To interrupt replication:
+# On the network `link`, each site reaches the other's Kafka and Valkey. To interrupt replication:
 # docker network disconnect finality_link finality-copier-1
 # The services reload deploy/compose/finality.toml when you edit it in place; see docs/operate/RELOAD.md.
 # To use a copy of that file instead, set COMPOSE_SETTINGS to its absolute path.
@@ -64,11 +64,18 @@ services:
   valkey-primary:
     <<: *valkey
     ports: ["127.0.0.1:16379:6379"]
-    networks: [primary]
+    networks: [primary, link]
   valkey-dr:
     <<: *valkey
     ports: ["127.0.0.1:26379:6379"]
-    networks: [dr]
+    networks: [dr, link]
+  # The witness lets the standby take over without a command. Enable the table [failover] in the configuration and in
+  # deploy/compose/host.toml, and then run: docker compose --profile witness up --wait
+  witness:
+    <<: *valkey
+    profiles: [witness]
+    ports: ["127.0.0.1:36379:6379"]
+    networks: [primary, dr]
 
   setup: # This creates the topics, and keeps the records of existing ones.
     <<: *service

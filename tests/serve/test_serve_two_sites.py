@@ -21,7 +21,7 @@ from support.waiting import until
 
 ALWAYS = ("projector", "api", "validator")
 ACTIVE = ("ingest", "reconciler", *ALWAYS)
-STANDBY = ("copier", "standby", *ALWAYS)
+STANDBY = ("ingest", "copier", "standby", *ALWAYS)
 
 
 class Case(SiteCase):
@@ -56,7 +56,7 @@ def start_both(case, serve):
     work = Workload(borg_rows(600))
     load = case.raw_load(work, each=2)
     primary.runs(*ACTIVE)
-    dr.runs(*STANDBY)
+    dr.runs(*STANDBY, "ingest from primary")
     while load.sent < len(work.rows) // 3:
         load.step()
     until(lambda: (dr.get("jobs?limit=1") or {}).get("jobs"), "the first job at the standby site")
@@ -96,7 +96,7 @@ def test_two_new_sites_set_themselves_up(serve, stack1, tmp_path):
     primary = serve(config)
     dr = serve(config, site="dr")
     primary.runs(*ACTIVE)
-    dr.runs(*STANDBY)
+    dr.runs(*STANDBY, "ingest from primary")
     dr.send("acme/canonical/prod/nightly/1", "FAILED")  # The standby's API hands events to the active site.
     dr.shows("acme/canonical/prod/nightly/1", "VIOLATED")
     assert primary.logs("alerts_begin")
@@ -110,7 +110,7 @@ def test_a_switchover_and_back_under_load(case, serve):
     operate(case, check)
     operate(case, switch, meanwhile=load.step)
     dr.runs(*ACTIVE, "ingest from primary")
-    primary.runs(*STANDBY)
+    primary.runs(*STANDBY, "ingest from dr")
     assert "standby" in operate(case, status)
     dr.logs("alerts_begin")
     dr.send("acme/canonical/prod/nightly/1", "SUCCEEDED")
@@ -118,7 +118,7 @@ def test_a_switchover_and_back_under_load(case, serve):
 
     fail_back(case, load)
     primary.runs(*ACTIVE, "ingest from dr")
-    dr.runs(*STANDBY)
+    dr.runs(*STANDBY, "ingest from primary")
     work.outcomes["acme/canonical/prod/nightly/1"] = ("SUCCEEDED", "SATISFIED")
     assert_nothing_lost(case, work, load, primary, dr)
     for site in (primary, dr):
@@ -150,7 +150,7 @@ def test_a_forced_failover_while_the_first_site_is_down_and_the_failback(case, s
     until(lambda: primary.components() == {"serve", "api", "validator"}, lambda: str(primary.components()))
     fail_back(case, load)
     primary.runs(*ACTIVE, "ingest from dr")
-    dr.runs(*STANDBY)
+    dr.runs(*STANDBY, "ingest from primary")
     assert open_site(load_context(str(case.config)), "primary").home.generation == 2
     work.outcomes["acme/canonical/prod/nightly/1"] = ("FAILED", "VIOLATED")
     assert_nothing_lost(case, work, load, primary, dr)
@@ -164,5 +164,5 @@ def test_a_replaced_site_that_still_runs_steps_down(case, serve):
     dr.runs(*ACTIVE, "ingest from primary")
     fail_back(case, load)
     primary.runs(*ACTIVE, "ingest from dr")
-    dr.runs(*STANDBY)
+    dr.runs(*STANDBY, "ingest from primary")
     assert_nothing_lost(case, work, load, primary, dr)

@@ -17,7 +17,7 @@ from support.waiting import until
 pytestmark = pytest.mark.release
 JOB = "acme/canonical/prod/nightly/"
 ALWAYS = ("projector", "api", "validator")
-STANDBY = ("copier", "standby", *ALWAYS)
+STANDBY = ("ingest", "copier", "standby", *ALWAYS)
 READY = "primary is active; the standby dr could take over now.\n"
 
 
@@ -93,7 +93,7 @@ def test_a_single_site_moves_to_another_cluster_with_its_retained_log(installati
     primary = here.serve("primary")
     dr = here.serve("dr")
     primary.token = dr.token = token
-    dr.runs(*STANDBY)
+    dr.runs(*STANDBY, "ingest from primary")
     assert here.run("site", "add", "dr", "--json").document["created"] == []
     here.is_healthy()
     until(
@@ -141,7 +141,7 @@ def test_failover_and_failback_in_an_aged_installation(installation):
     assert here.run("site", "rebuild", "dr", "--json").document["generation"] == 2
     assert here.run("site", "rebuild", "dr", "--json").document["generation"] == 2, "a second run changes nothing"
     dr = here.serve("dr")
-    dr.runs(*STANDBY)
+    dr.runs(*STANDBY, "ingest from primary")
     dr.shows(JOB + "while-away", "SATISFIED")
     assert set(start_offsets(here.site("dr").kafka, here.site("dr").names.topic("log")).values()) == {0}
 
@@ -162,10 +162,10 @@ def test_failover_and_failback_in_an_aged_installation(installation):
     age(site, 401, old)  # The log no longer reaches back to the failover.
 
     primary = here.serve("primary")
-    primary.runs(*STANDBY)
+    primary.runs(*STANDBY, "ingest from dr")
     here.run("site", "failback", "--wait", "240")
     here.finish(primary, "after-failback")
-    dr.runs(*STANDBY)
+    dr.runs(*STANDBY, "ingest from primary")
     dr.shows(JOB + "after-failback", "SATISFIED")
 
     primary.process.stop()  # Now the standby is replaced, in an installation that has had takeovers.
@@ -174,7 +174,7 @@ def test_failover_and_failback_in_an_aged_installation(installation):
     here.run("setup", "apply")
     primary = here.serve("primary")
     dr = here.serve("dr")
-    dr.runs(*STANDBY)
+    dr.runs(*STANDBY, "ingest from primary")
     here.finish(dr, "second-standby")
     here.run("jobs", "show", JOB + "second-standby", "--site", "dr")
     primary.process.kill()

@@ -13,6 +13,7 @@ from typing import Any
 from finality.api.access.oidc_login_routes import issuer_routes
 from finality.api.access.session_routes import session_routes
 from finality.api.access.token_routes import token_routes
+from finality.api.intake.destination import health_routes
 from finality.api.intake.routes import intake_routes
 from finality.api.intake.script_routes import script_routes
 from finality.api.nodes.routes import agent_routes
@@ -29,6 +30,7 @@ def api_document() -> dict[str, Any]:
     unused: Any = None  # The routes are only described, so their dependencies are never called.
     with TemporaryDirectory() as folder:
         more = [
+            health_routes(unused),
             session_routes(unused),
             token_routes(unused),
             receiver_routes(unused, unused),

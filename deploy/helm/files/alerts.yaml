@@ -27,7 +27,7 @@ groups:
           runbook: docs/PROBLEMS.md#alerts-from-metrics
 
       - alert: FinalityPartFailed
-        expr: finality_failed_parts > 0
+        expr: finality_failed_parts{alert!="STANDBY_MISSING"} > 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -130,6 +130,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "site {{ $labels.site }} cannot read another site, which therefore cannot take over"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityStandbyMissing
+        expr: max by (site) (finality_failed_parts{alert="STANDBY_MISSING"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "site {{ $labels.site }} has no working standby"
           runbook: docs/PROBLEMS.md#alerts-from-metrics
 
       - alert: FinalityCopyOld

@@ -19,7 +19,7 @@ from finality.formats.text_files import read_text_file
 from finality.kafka.output_resume import resume_plain
 from finality.kafka.setup import create_topics as admin
 from finality.kafka.setup.retention import retention_differences
-from finality.redis.acl_users import acl_lines, read_model_lines
+from finality.redis.acl_users import FAILOVER_USER, acl_lines, failover_lines, read_model_lines, reader_line
 from finality.runtime.stderr_messages import note
 from finality.site.check_servers import check_servers, told_limits
 from finality.site.jobs import entries_left
@@ -162,6 +162,7 @@ def redis_users(
     """Print a Redis ACL file in which each voter can write only its own votes.
 
     Passwords are printed as hashes. The user 'projector' writes the job table, and 'reader' is for CLI commands.
+    The optional user 'failover' is a reader that may also write the lease of the automatic failover.
 
     Example: finality setup redis-users voters.txt
     """
@@ -177,6 +178,7 @@ def redis_users(
     # A voter may have the same name as a user of the job table.
     free = voters.keys() - set(handle.context.site(site).voters)
     others = {name: voters.pop(name) for name in _TABLE_USERS if name in free}
+    failover = voters.pop(FAILOVER_USER) if FAILOVER_USER in free else ""
     if len(others) == 1:
         raise UsageError(f"{passwords}: add a line for both {' and '.join(_TABLE_USERS)}, or for neither")
     lines = acl_lines(names, site, voters, serve, reads_time=True, reads_memory=True)
@@ -184,6 +186,10 @@ def redis_users(
         lines += read_model_lines(
             names, site, others["projector"], others["reader"], reads_votes=True, reads_memory=True
         )
+    if failover:
+        lines.append(reader_line(names, site, FAILOVER_USER, failover, reads_votes=True))
+    if failover or handle.context.failover.is_on:
+        lines = failover_lines(names, site, lines, [*voters, FAILOVER_USER])
     typer.echo("\n".join(lines))
 
 

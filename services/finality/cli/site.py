@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from finality.cli import site_changes
 from finality.cli.context import context_of
 from finality.cli.output import AsJson, show_json, show_table
+from finality.cli.site_backing import back, pause
 from finality.cli.site_failback import failback
 from finality.cli.site_fork import fork
 from finality.cli.site_option import chosen_site
@@ -37,6 +38,8 @@ app.command("switchover")(switchover)
 app.command("failover")(failover)
 app.command("takeover")(takeover)
 app.command("watch")(watch)
+app.command("pause")(pause)
+app.command("back")(back)
 app.command("failback")(failback)
 app.command("add")(site_changes.add)
 app.command("rebuild")(site_changes.rebuild)

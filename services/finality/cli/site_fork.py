@@ -17,7 +17,7 @@ from finality.core.plurals import counted
 from finality.core.records import Record
 from finality.runtime.stderr_messages import note
 from finality.site.fork import Orphan, fork_of
-from finality.site.fork.report import ProgressLines
+from finality.site.fork.report import ProgressLines, open_records
 from finality.site.fork.unreplicated_commands import describe_command
 
 _SHOWN = 20
@@ -79,8 +79,7 @@ def _judge(report: dict[str, Any], commands: int) -> None:
     """Raise `Failed` if records or commands are still to be recovered."""
     old = report["from"]["site"]
     new = report["to"]["site"]
-    copies = sum(row["fate"] == "OPEN" and row["kind"] == "command" for row in report["orphans"])
-    records = report["sums"]["fates"]["OPEN"] - copies
+    records, _ = open_records(report)
     unread = report["sums"]["unread"]
     missing = []
     if records:

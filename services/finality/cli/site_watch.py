@@ -9,9 +9,10 @@ import typer
 
 from finality.cli.context import context_of
 from finality.core.errors import DependencyError, UsageError
+from finality.features.failover.watcher import Policy, Sight, Watcher, run_program, words_of
 from finality.runtime.stderr_messages import note
+from finality.settings.process_checks import seconds
 from finality.site.takeover import TakeoverRequest, take_over
-from finality.site.takeover.auto_failover import Policy, Sight, Watcher, run_program, words_of
 from finality.site.takeover.query_sites import Sites, ask
 
 _LOOK_S = 5.0
@@ -34,18 +35,22 @@ def watch(
 ) -> None:
     """Fail over automatically when the active site is down. Exits once this site is active.
 
-    It requires --fence or --accept-fork.
+    This is for sites without failover.witness. It requires --fence or --accept-fork, and does not fail over if the
+    last known replication lag exceeds failover.max_lag.
 
     Example: finality site watch --after 60 --fence '/opt/fence primary'
     """
     context = context_of(ctx)
     context.site(site)
+    if context.failover.is_on:
+        raise UsageError(f"{context.path} names failover.witness, so the voters fail over; do not run a watcher too")
     if not (fence or accept_fork):
         raise UsageError(
             "a broken link looks like a lost site; give --fence with a command that stops the old site, "
             "or use --accept-fork if both sites may notify and rerun jobs for a while"
         )
-    policy = Policy(after, [words_of(line) for line in witness or ()], words_of(fence) if fence else ())
+    witnesses = [words_of(line) for line in witness or ()]
+    policy = Policy(after, witnesses, words_of(fence) if fence else (), seconds(context.failover.max_lag))
 
     def look() -> Sight:
         seen = ask(context, Sites(context))
@@ -53,7 +58,9 @@ def watch(
         if not known:
             raise DependencyError("; ".join(row.trouble for row in seen.values()))
         leads = max(known).site
-        return Sight(leads, seen[leads].trouble or ("" if seen[leads].voters else "no voter is running there"))
+        gone = seen[leads].trouble or ("" if seen[leads].voters else "no voter is running there")
+        lag = seen[site].lag
+        return Sight(leads, gone, None if lag is None else lag[1])
 
     def lead(fenced: str) -> None:
         wanted = TakeoverRequest(planned=False, forced=True, to=site, fenced=fenced, accept_fork=accept_fork)

@@ -65,6 +65,13 @@ class Server:
             content: bytes = answer.read()
         return content
 
+    def health(self, timeout: float) -> bytes:
+        """Return the body of the health check if the API accepts reports, and otherwise b""."""
+        try:
+            return self.ask("/health/accepting", timeout)
+        except (Refused, Unavailable):
+            return b""
+
     @contextmanager
     def opened(
         self,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from functools import partial
 
@@ -27,6 +28,7 @@ try:
     from finality.api.access.token_routes import token_routes
     from finality.api.backend.server_backend import FollowingBackend
     from finality.api.intake.admission import Admission
+    from finality.api.intake.destination import Destination, health_routes
     from finality.api.intake.kafka_producer import Outbox
     from finality.api.intake.ping_pairing import OpenRuns
     from finality.api.intake.rate_buckets import RateBuckets
@@ -50,7 +52,10 @@ def build(launch: Launch) -> HttpService:
     address, gate = gate_of(launch)
     with ExitStack() as on_failure:
         on_failure.callback(gate.close)
-        outbox = Outbox(clusters, names, shared.active_site().name)
+        probes = ThreadPoolExecutor(len(clusters), "destination")
+        on_failure.callback(probes.shutdown, wait=False)
+        destination = Destination(context, shared.site, shared.active_site(), probes)
+        outbox = Outbox(clusters, names, destination.site)
         outbox.require_storage = launch.require_storage
         backend = FollowingBackend(shared, gate.notes, gate.has_read, partial(past_drills, launch.drills or REPORTS))
         on_failure.callback(backend.close)
@@ -63,6 +68,7 @@ def build(launch: Launch) -> HttpService:
         if outputs is not None:
             on_failure.callback(outputs.close)
         routes = [
+            health_routes(destination.health),
             session_routes(gate),
             token_routes(gate, context.api.oidc.token_lifetime),
             receiver_routes(gate, lambda: shared.context.alerts),
@@ -86,9 +92,10 @@ def build(launch: Launch) -> HttpService:
         service.closing.callback(outputs.close)
     heartbeat = IntakeBeat(clusters[shared.site], names.processes)
     service.closing.callback(gate.close)
+    service.closing.callback(probes.shutdown, wait=False)
     service.closing.callback(notes.close)
     service.closing.callback(heartbeat.close)
-    service.closing.callback(repeat(partial(_beat, heartbeat, outbox), BEAT_S, "intake-beat").set)
+    service.closing.callback(repeat(partial(_beat, heartbeat, outbox, destination), BEAT_S, "intake-beat").set)
     publish_work(outbox.work)
     launch.announce(service.url, gate.owner_token if gate.owner_token and not can_tell_users() else "")
     service.monitor = Monitor(shared, "api", SystemClock())
@@ -100,7 +107,8 @@ def _run_in(index: IndexReader, key: str) -> StoredRun | None:
     return None if row is None else row.run
 
 
-def _beat(heartbeat: IntakeBeat, outbox: Outbox) -> None:
+def _beat(heartbeat: IntakeBeat, outbox: Outbox, destination: Destination) -> None:
     """Write a heartbeat unless reports are being refused, which can happen although the heartbeat's topic works."""
+    destination.watch()
     if not outbox.is_refusing:
         heartbeat.beat()

@@ -24,7 +24,12 @@ def ingest(launch: Launch) -> Loop:
     """Build the ingest service, which reads the source topics of its own site or of `launch.origin`."""
     site = _own(launch)
     origin = None if launch.origin in ("", site.name) else open_site(site.context, launch.origin)
-    loop = ingest_of(site, launch.topics, traces=launch.traces, origin=origin, stands_by=bool(launch.origin))
+    stays = launch.supervised and len(site.context.sites) > 1
+    if stays and origin is None:
+        require_copy(site, list(range(site.genesis.partitions)))
+    loop = ingest_of(
+        site, launch.topics, traces=launch.traces, origin=origin, stands_by=bool(launch.origin), stays=stays
+    )
     if not site.context.topics.allow or launch.topics:
         return loop
     from finality.features.topics.service import WithExistingTopics
@@ -43,6 +48,11 @@ def voter(launch: Launch) -> Loop:
 
 
 def _with_watches(site: OpenSite, launch: Launch, ports: ReconcilerInterfaces) -> ReconcilerInterfaces:
+    if site.context.failover.is_on:
+        from finality.features.failover.write_probe import InputEnds
+
+        launch.shared.singleton(InputEnds).follow(ports.input, slot_of(launch.slot, site.genesis.partitions))
+        ports = ports._replace(is_backed=launch.shared.active_site().is_backed)
     if site.genesis.parameters.log_time == "events":
         return ports
     # A reload can add or remove a collector without rebuilding the voter.

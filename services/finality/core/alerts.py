@@ -7,7 +7,7 @@ alert's current state, which is why the topic is compacted.
 | name | is open while | causes |
 | --- | --- | --- |
 | QUARANTINED | a replica's result differs from the quorum's | INPUT, FOLD |
-| STALLED | entries are pending and nothing is certified or published | VOTERS, BEHIND, SPLIT, REDIS, LEADER, LOG |
+| STALLED | entries are pending and none is certified | VOTERS, BEHIND, SPLIT, REDIS, BACKING, LEADER, LOG |
 | CLOCK | a machine's clock is far from the time of a quorum of voters | FAST, SLOW |
 | DUPLICATE_VOTER | two processes have served one voter and partition for over a minute | PROCESS |
 | RETENTION | a reader still needs records that have used up half of their retention | READER |
@@ -39,6 +39,10 @@ FOLDER_GONE = "FOLDER_GONE"
 GROUP_NOT_SYNCED = "GROUP_NOT_SYNCED"
 RELOAD_FAILED = "RELOAD_FAILED"
 FOLD_SWITCH_BLOCKED = "FOLD_SWITCH_BLOCKED"
+FAILOVER_BLOCKED = "FAILOVER_BLOCKED"
+REJOIN_BLOCKED = "REJOIN_BLOCKED"
+STANDBY_MISSING = "STANDBY_MISSING"
+COMMANDS_STRANDED = "COMMANDS_STRANDED"
 FAILURE_NAMES = (
     COMPONENT_FAILED,
     COMPONENT_STALLED,
@@ -51,6 +55,10 @@ FAILURE_NAMES = (
     GROUP_NOT_SYNCED,
     RELOAD_FAILED,
     FOLD_SWITCH_BLOCKED,
+    FAILOVER_BLOCKED,
+    REJOIN_BLOCKED,
+    STANDBY_MISSING,
+    COMMANDS_STRANDED,
 )
 # Self-monitoring raises these. They also travel as a `Failure`.
 MONITOR_NAMES = (
@@ -62,9 +70,12 @@ MONITOR_NAMES = (
     "PROBE_LOST",
     "RECEIVER_DISABLED",
     "RECEIVER_FAILING",
+    "SITE_NOT_BACKED",
     "SITE_SILENT",
     "SOURCE_BEHIND",
+    "WITNESS_UNAVAILABLE",
 )
+SITE_TAKEOVER = "SITE_TAKEOVER"  # Receivers get this notice as a system alert, but it is no problem of the site.
 
 
 class Failure(msgspec.Struct, frozen=True):

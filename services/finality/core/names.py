@@ -114,3 +114,7 @@ class Names(NamedTuple):
     def redis(self, site: str, partition: int, what: str) -> str:
         """Redis key of one partition; the braces keep a partition's keys in one cluster slot."""
         return f"{{{self.namespace}:{site}:g{self.generation}:{partition}}}:{what}"
+
+    def grant(self, party: str) -> str:
+        """Redis key of a party's grant for the automatic failover. It is the same in every generation."""
+        return f"{{{self.namespace}:{party}}}:grant"

@@ -2,6 +2,7 @@
 
 The highest epoch in any control topic wins. The topics are read once at the start and followed afterwards, so a query
 never waits, and sees a failover within a second. If a site is unreachable, what was last read from it still applies.
+With automatic failover, the active site may act only while it is also backed.
 """
 
 from __future__ import annotations
@@ -15,30 +16,38 @@ from finality.clock import SystemClock
 from finality.core.errors import FinalityError
 from finality.core.interfaces import ActiveSite
 from finality.core.log.control_topic import ControlLog, Numbered
+from finality.core.log.genesis import Voters
 from finality.core.names import Names
+from finality.host.backing_watch import BackingWatch
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.connection_check import greet
 from finality.kafka.remote_control_topics import KafkaOtherSites
 from finality.kafka.send_command import read_control
+from finality.kafka.setup.create_topics import read_genesis
 from finality.settings import Context
+from finality.site.parties import open_parties
 
 _REMOTE_S = 3.0  # The timeout for each other site at the start.
 
 
 class Epoch(NamedTuple):
-    """The active site, whether a forced failover made it active, and the commands of a control topic with
-    that epoch.
+    """The active site, and whether a forced failover made it active.
+
+    `commands` and `voters` come from a control topic with that epoch. `began_ms` is the time of its command, in UTC.
     """
 
     active: ActiveSite
     is_forced: bool
     commands: Sequence[Numbered]
+    voters: Sequence[Voters] = ()
+    began_ms: int = 0
 
 
 class ActiveSiteCheck:
     """Reports which site is active, by following the control topics of all sites. It is thread-safe.
 
-    The constructor raises `DependencyError` if the local site's Kafka is unreachable.
+    The constructor raises `DependencyError` if the local site's Kafka is unreachable. `backing` is None without
+    automatic failover.
     """
 
     def __init__(self, context: Context, site: str) -> None:
@@ -47,11 +56,14 @@ class ActiveSiteCheck:
         self._sites = list(context.sites)
         self._first: dict[str, ControlLog] = {}
         self._followed: KafkaOtherSites | None = None
+        self.backing: BackingWatch | None = None
         if len(context.sites) == 1:
             return
         names = Names.of(context.namespace)
         clusters = {name: KafkaSettings.of(row.kafka) for name, row in context.sites.items()}
         self._first[site] = read_control(clusters[site], names)
+        if context.failover.is_on:
+            self.backing = BackingWatch(open_parties(context, read_genesis(clusters[site], names).genesis.nonce))
         for name, settings in clusters.items():
             if name != site:
                 with suppress(FinalityError):
@@ -67,7 +79,10 @@ class ActiveSiteCheck:
             if newest is None:
                 return None
             knowing = [log for log in logs if log.leads == newest]
-            return Epoch(newest, any(log.is_forced for log in knowing), knowing[0].commands)
+            latest = max(knowing, key=lambda log: log.last)
+            began_ms = min(log.ordered_at_ms for log in knowing)
+            is_forced = any(log.is_forced for log in knowing)
+            return Epoch(newest, is_forced, knowing[0].commands, latest.rules[-1], began_ms)
 
     def last_command(self, site: str) -> tuple[int, int]:
         """The epoch and the number of the last command that is known to be in a site's control topic."""
@@ -84,8 +99,18 @@ class ActiveSiteCheck:
         """Whether this process runs at the active site."""
         return self.name() == self._site
 
+    def is_backed(self) -> bool:
+        """Whether this site is backed, or needs no backing."""
+        return self.backing is None or self.backing.is_backed(self._site)
+
+    def may_act(self) -> bool:
+        """Whether this process may notify, place jobs or start actions at this moment."""
+        return self.is_here() and self.is_backed()
+
     def close(self) -> None:
         """Release the connections."""
+        if self.backing is not None:
+            self.backing.close()
         with self._lock:
             if self._followed is not None:
                 self._followed.close()

@@ -63,6 +63,11 @@ class Host:
         """Whether the process is shutting down."""
         return self._is_draining
 
+    @property
+    def is_stopping(self) -> bool:
+        """Whether a signal has asked the process to stop."""
+        return bool(self._signalled)
+
     def await_reload(self, timeout_s: float) -> bool:
         """Wait for SIGHUP. Returns False on a timeout."""
         try:

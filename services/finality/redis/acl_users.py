@@ -11,7 +11,7 @@ This needs Redis 7.0 or later, which added read-only key rules (`%R~`), or Valke
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping, Sequence
 
 from finality.core.errors import UsageError
 from finality.core.names import Names
@@ -19,6 +19,8 @@ from finality.redis.vote_store import NAME
 
 # eval and evalsha need reading and writing on the key that they declare; the others are called inside the scripts.
 _COMMANDS = "+eval +evalsha +mget +get +set +pttl +pexpire +del +ping +select"
+FAILOVER_USER = "failover"
+_GRANTING = "+eval +evalsha +mget +get +set +info"
 _READING = "+hget +hmget +hscan +ping +select"
 _EXTENDING = f"+eval +evalsha +hset +hlen +hrandfield +hdel +hincrby +unlink {_READING}"
 
@@ -65,6 +67,17 @@ def acl_lines(
     return lines
 
 
+def failover_lines(names: Names, site: str, lines: Sequence[str], writers: Collection[str]) -> list[str]:
+    """Add the rights for the automatic failover to the lines of a site's users.
+
+    The users in `writers` may change the site's grant, and all others may read it.
+    """
+    key = names.grant(site)
+    users = {redis_user(names, site, name) for name in writers}
+    rights = {True: f" ({_GRANTING} ~{key})", False: f" (+mget %R~{key})"}
+    return [line if line.endswith(" off") else line + rights[line.split()[1] in users] for line in lines]
+
+
 def _extending(reads_memory: bool) -> str:
     return f"{_EXTENDING} +info" if reads_memory else _EXTENDING
 
@@ -81,19 +94,23 @@ def read_model_lines(
     if not NAME.fullmatch(site):
         raise UsageError(f"site {site!r}: use up to 63 letters, digits, '_', '.', '-'")
     partition = names.redis(site, 0, "").replace(":0}", ":*}")
+    writer = _user_line(names, site, "projector", projector, f"{_extending(reads_memory)} ~{partition}jobs")
+    return [writer, reader_line(names, site, "reader", reader, reads_votes)]
+
+
+def reader_line(names: Names, site: str, user: str, password: str, reads_votes: bool) -> str:
+    """Return the ACL file line of a user that reads the job table, and with `reads_votes` also the votes."""
+    partition = names.redis(site, 0, "").replace(":0}", ":*}")
     reading = _READING
     readable = f"%R~{partition}jobs"
     if reads_votes:
         reading += " +mget +pttl"
         readable += "".join(f" %R~{partition}{what}" for what in ("lease", "prop", "vote:*"))
-    lines = []
-    for user, password, commands, keys in (
-        ("projector", projector, _extending(reads_memory), f"~{partition}jobs"),
-        ("reader", reader, reading, readable),
-    ):
-        if not password:
-            raise UsageError(f"{user}: the password is empty, which would let anyone connect; set one")
-        secret = hashlib.sha256(password.encode()).hexdigest()
-        name = redis_user(names, site, user)
-        lines.append(f"user {name} reset on #{secret} resetchannels -@all {commands} {keys}")
-    return lines
+    return _user_line(names, site, user, password, f"{reading} {readable}")
+
+
+def _user_line(names: Names, site: str, user: str, password: str, rights: str) -> str:
+    if not password:
+        raise UsageError(f"{user}: the password is empty, which would let anyone connect; set one")
+    secret = hashlib.sha256(password.encode()).hexdigest()
+    return f"user {redis_user(names, site, user)} reset on #{secret} resetchannels -@all {rights}"

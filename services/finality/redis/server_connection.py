@@ -61,10 +61,11 @@ class RedisOptions:
 
     `timeout_s` is the shortest time limit of an exchange. `ca_file`, `cert_file` and `key_file` are PEM files for
     `rediss://` URLs. `sentinel_username` and `sentinel_password` are the credentials for the Sentinels, if they require
-    any.
+    any. After a failure, a server is skipped for `pause_factor` times as long as the failure took.
     """
 
     timeout_s: float = 0.25
+    pause_factor: float = _PAUSE_FACTOR
     username: str = ""
     password: str = field(default="", repr=False)
     ca_file: str = ""
@@ -327,7 +328,7 @@ class Server:
 
     def _pause(self, error: Exception) -> None:
         now = self._clock()
-        self._resume = now + max(_SHORTEST_PAUSE_S, _PAUSE_FACTOR * (now - self._began))
+        self._resume = now + max(_SHORTEST_PAUSE_S, self._options.pause_factor * (now - self._began))
         if not isinstance(error, RedisTimeoutError):
             self._silent_since = None
             self.trouble = translate(error, self.place)

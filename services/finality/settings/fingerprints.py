@@ -41,6 +41,7 @@ _USERS: Mapping[str, Collection[str]] = {
 _BY_NAME: Mapping[str, Collection[str]] = {"collectors": ("collector",), "fleets": ("scaler", "fleet")}
 # Each Kubernetes component may watch another cluster.
 _LOCAL_TABLES = ("log_level", "log_format", "reload", "watchdog", "kubernetes", TLS)
+_CONNECTIONS = (("topics", "clusters"), ("failover", "witness"))
 _LOCAL_NAMES = re.compile(
     r"_file$|_env$|^(?:signing_key|folder|user|username|access_key_id|listen|kubeconfig|context)$|proxy$"
 )
@@ -52,7 +53,7 @@ def shared_settings(settings: Flat, with_defaults: bool = True) -> dict[Key, Any
     """Return the settings that must be equal in all processes, with their secrets masked."""
     found = {}
     for key, value in settings.items():
-        is_login = (key[0] == "sites" and key[2] in ("kafka", "redis")) or key[:2] == ("topics", "clusters")
+        is_login = (key[0] == "sites" and key[2] in ("kafka", "redis")) or key[:2] in _CONNECTIONS
         if key[0] in _LOCAL_TABLES or is_login or _LOCAL_NAMES.search(key[-2] if key[-1] == CONTENTS else key[-1]):
             continue
         if not is_secret(key) or (key[0], key[-1]) == ("alerts", "url"):

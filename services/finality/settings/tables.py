@@ -76,6 +76,23 @@ class Site(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     fed_by: Literal["copier", "mirror"] = "copier"
 
 
+class FailoverOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The automatic failover, which is on if `witness` has an address; see docs/recover/AUTOMATIC-FAILOVER.md.
+
+    `max_lag` is the largest replication lag at which the standby takes over without a person. `stop_grace` is how long
+    it waits after the active site's voters were stopped in an orderly way.
+    """
+
+    witness: RedisTable = RedisTable()
+    max_lag: str = "30s"
+    stop_grace: str = "5m"
+
+    @property
+    def is_on(self) -> bool:
+        """Whether the configuration names a witness."""
+        return bool(self.witness.all)
+
+
 class Context(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The whole configuration. `path` is its file. For `max_source_lag_s`, see `kafka/source_lag.py`."""
 
@@ -104,6 +121,7 @@ class Context(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     kubernetes: KubernetesOptions = KubernetesOptions()
     outputs: OutputOptions = OutputOptions()
     run_output: RunOutputOptions = RunOutputOptions()
+    failover: FailoverOptions = FailoverOptions()
 
     def site(self, name: str) -> Site:
         """A site by name. Raises `UsageError` with the nearest known name."""

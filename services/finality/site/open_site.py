@@ -27,6 +27,7 @@ from finality.redis.read_model_store import RedisReadModel
 from finality.redis.server_connection import RedisOptions
 from finality.redis.vote_store import RedisVoteStore
 from finality.settings import Context
+from finality.settings.tables import RedisTable
 from finality.site.voter_keys import require_library
 
 
@@ -132,7 +133,11 @@ def vote_store_of(site: OpenSite, replica: str, boot: str, timeout_s: float = 0.
 
 def redis_options(context: Context, name: str) -> RedisOptions:
     """Return the credentials and certificates for a site's Redis."""
-    row = context.site(name).redis
+    return options_of_table(context, context.site(name).redis)
+
+
+def options_of_table(context: Context, row: RedisTable) -> RedisOptions:
+    """Return the credentials and certificates that a table of the configuration names."""
     folder = Path(context.path).parent
     ca_file, cert_file, key_file = (
         str(folder / name) if name else "" for name in (row.ca_file, row.cert_file, row.key_file)

@@ -34,6 +34,7 @@ from finality.site.fork.query_sites import was_planned
 from finality.site.fork.report import takeover_of
 from finality.site.fork.takeovers import takeovers_of
 from finality.site.open_site import OpenSite, open_site
+from finality.site.parties import readiness_line
 from finality.site.readiness import Verdict, active_verdict, standby_verdict
 from finality.site.replication_lag import lag_of
 from finality.site.status import status_of, tips_of, unknown_voter
@@ -94,7 +95,8 @@ def statuses_of(context: Context, names: Sequence[str], takeovers: Takeovers | N
         documents[active]["warnings"] = [*documents[active].get("warnings", ()), _POSTPONED]
     problems = _count_problems(documents[active], verdicts[active]) if active in documents else 0
     failover = _recent_failover(context, newest, opened, takeovers or partial(takeovers_of, context, 1))
-    summary = summary_of(active, verdicts, problems, failover)
+    automatic = readiness_line(next(iter(opened.values()))) if opened and context.failover.is_on else ""
+    summary = summary_of(active, verdicts, problems, failover, automatic)
     return [{**documents[name], "summary": summary} for name in names]
 
 
@@ -121,6 +123,8 @@ def _recent_failover(
     if old not in context.sites or old == takeover.sides.new.site:
         return None
     found = RecentFailover(old, age_s, old in opened)
+    if (recovery := newest.recoveries.get(takeover.epoch)) is not None and not recovery.has_commands:
+        return found._replace(owed=0, changed=recovery.changed)
     with suppress(FinalityError):
         for row in takeovers() if old in opened and takeover.sides.new.site in opened else ():
             if row["epoch"] == takeover.epoch:

@@ -27,10 +27,13 @@ class RecentFailover(NamedTuple):
     changed: int | None = None
 
 
-def summary_of(active: str, verdicts: Mapping[str, Verdict], problems: int, failover: RecentFailover | None) -> str:
+def summary_of(
+    active: str, verdicts: Mapping[str, Verdict], problems: int, failover: RecentFailover | None, automatic: str = ""
+) -> str:
     """Return which site is active, whether the others could take over, and what a recent failover left behind.
 
     `active` is "" if no site could be read. `problems` counts what the active site has besides its verdict.
+    `automatic` is the state of the automatic failover, if that is on.
     """
     if not active:
         return "No site could be read, so it is unknown which one is active and whether a standby could take over."
@@ -39,12 +42,12 @@ def summary_of(active: str, verdicts: Mapping[str, Verdict], problems: int, fail
         first += f" ({counted(problems, 'open problem')})"
     others = [verdict.text for name, verdict in verdicts.items() if name != active]
     left = [_left_behind(failover)] if failover is not None else []
-    return "; ".join([first, *(others or ["there is no standby"]), *left]) + "."
+    return "; ".join([first, *(others or ["there is no standby"]), *filter(None, [automatic]), *left]) + "."
 
 
 def _left_behind(failover: RecentFailover) -> str:
     event = f"the failover from {failover.old} {rounded_duration(max(failover.age_s, 1) * 10**9)} ago"
-    if not failover.is_reachable:
+    if failover.owed is None and not failover.is_reachable:
         return f"{event} may have left events stranded there, and their number is unknown"
     if failover.owed is None:
         return f"what {event} left behind is unknown (see 'finality site fork')"

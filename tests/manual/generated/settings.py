@@ -38,6 +38,8 @@ def defaults(struct: Any = Context, prefix: str = "") -> Iterator[tuple[str, str
         item_type = getattr(field.type, "__args__", (None,))[-1]
         if _is_table(item_type):
             yield from defaults(item_type, f"{name}.{_placeholder(name)}.")
+        elif name == "failover.witness":  # Its other settings are described once, for a site's Redis.
+            yield f"{name}.url", "none"
         elif _is_table(field.type):
             yield from defaults(field.type, f"{name}.")
         elif name not in _NOT_IN_THE_FILE:

@@ -13,7 +13,9 @@ from threading import Thread
 from typing import Any
 
 from finality.api.caller_identity import Principal
+from finality.api.documents.health import Health
 from finality.api.http.serve import Server
+from finality.api.intake.destination import health_routes
 from finality.lab.stack.tcp_ports import choose_ports
 from finality.runtime.telemetry.http_endpoints import Address
 from support.api.api_case import CONTRACT, ApiCase
@@ -36,7 +38,10 @@ class ServedApi(ApiCase):
     ) -> None:
         self.epoch = epoch
         self.asked: list[str] = []  # the Authorization header of each request
-        super().__init__(folder, events, 1, contract=contract, site=site, sites=lambda timeout_s: [self._status(site)])
+        health = health_routes(lambda: Health(accepting=True, active=bool(self.epoch), epoch=self.epoch or 1))
+        super().__init__(
+            folder, events, 1, [health], contract=contract, site=site, sites=lambda timeout_s: [self._status(site)]
+        )
         self.port = port or choose_ports(1)[0]  # No outgoing connection can take this port while the server is stopped.
         self._server: Server | None = None
         self.start()

@@ -104,7 +104,7 @@ def test_no_event_is_lost_and_no_service_exits(servers, command, serve, receiver
     primary = serve(config, "primary")
     dr = serve(config, "dr")
     primary.runs(*ACTIVE, "indexer")
-    dr.runs(*STANDBY, "indexer")
+    dr.runs(*STANDBY, "ingest from primary", "indexer")
     primary.logs("alerts_begin")
     jobs = Jobs(primary, receiver)
 
@@ -124,7 +124,7 @@ def test_no_event_is_lost_and_no_service_exits(servers, command, serve, receiver
     primary = serve(config, "primary")
     succeeds(command(config, "site", "failback", "--wait", "180"))
     primary.runs(*ACTIVE, "indexer", "ingest from dr")
-    dr.runs(*STANDBY, "indexer")
+    dr.runs(*STANDBY, "ingest from primary", "indexer")
     jobs.site = primary
     jobs.failure_is_notified("failback")
     for site in (primary, dr):

@@ -149,7 +149,7 @@ def test_the_index_of_a_replaced_site_loses_the_entries_that_the_failover_lost(c
     for line in runbook("Failback"):
         operate(f"{line} --wait 240")
     primary.runs(*ACTIVE, "indexer", "ingest from dr")
-    dr.runs(*STANDBY, "indexer")
+    dr.runs(*STANDBY, "ingest from primary", "indexer")
     send(primary, [4])
     for site in (primary, dr):
         lists_exactly(site, 5)

@@ -95,7 +95,7 @@ def test_each_job_counts_once_despite_kills_new_versions_and_a_forced_failover(r
     primary = serve(config, "--only", "reconciler,api")
     dr = serve(config, site="dr")
     primary.runs("reconciler", "api")
-    dr.runs("copier", "standby", "projector", "api", "validator")
+    dr.runs("ingest", "ingest from primary", "copier", "standby", "projector", "api", "validator")
     spec = f"topics: [{topic}], cluster: events, format: avro"
     drawn = random.Random(37)
     sent = 0

@@ -231,8 +231,9 @@ def told_by(api: ServedApi) -> list[Job]:
 def test_client_prefers_the_active_site_and_falls_back_to_the_other(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("finality.client.site_selector._FRESH_S", 0.0)
-    monkeypatch.setattr("finality.client.site_selector._RARELY", 0)
+    monkeypatch.setattr("finality.features.scripts.site_order._FRESH_S", 0.0)
+    monkeypatch.setattr("finality.features.scripts.site_order._OUTDATED_S", 0.0)
+    monkeypatch.setattr("finality.features.scripts.site_order._WAIT_S", TIMEOUT_S)
     (tmp_path / "one").mkdir()
     (tmp_path / "two").mkdir()
     one = ServedApi(tmp_path / "one", model_events(), "one", epoch=0)
@@ -262,8 +263,9 @@ def test_client_prefers_the_active_site_and_falls_back_to_the_other(
 
 
 def test_stream_follows_a_failover(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("finality.client.site_selector._FRESH_S", 0.0)
-    monkeypatch.setattr("finality.client.site_selector._RARELY", 0)
+    monkeypatch.setattr("finality.features.scripts.site_order._FRESH_S", 0.0)
+    monkeypatch.setattr("finality.features.scripts.site_order._OUTDATED_S", 0.0)
+    monkeypatch.setattr("finality.features.scripts.site_order._WAIT_S", TIMEOUT_S)
     (tmp_path / "one").mkdir()
     (tmp_path / "two").mkdir()
     one = ServedApi(tmp_path / "one", model_events(), "one", epoch=1)

@@ -72,10 +72,10 @@ def test_known_and_new_misses_are_sent_while_a_task_is_stuck(case, tasks, valida
 
 
 def test_nothing_is_sent_once_another_site_is_active(case, shared, validator):
-    shared.active_site().is_here.return_value = False
+    shared.active_site().may_act.return_value = False
     case.alerting.broken(problem(1, case.now))
-    checks = shared.active_site().is_here.call_count
-    until(lambda: shared.active_site().is_here.call_count > checks + 2, "some steps of the delivery")
+    checks = shared.active_site().may_act.call_count
+    until(lambda: shared.active_site().may_act.call_count > checks + 2, "some steps of the delivery")
     assert case.servers["webhook"].requests == 0
 
 

@@ -55,20 +55,21 @@ def test_only_takes_lists_and_both_names_of_the_voter():
     [
         (Role(Kind.ACTIVE, 1), ["ingest", "reconciler", "projector"]),
         (Role(Kind.ACTIVE, 1, 2), ["ingest", "ingest<dr", "reconciler", "projector"]),
-        (Role(Kind.TAKING_OVER, 1, 2, Home("dr", 1)), ["ingest<dr", "reconciler", "projector", "copier<dr"]),
-        (Role(Kind.STANDBY, 1, 2, Home("dr", 1)), ["reconciler", "projector", "copier<dr"]),
-        (Role(Kind.HANDING_OVER, 1, 2), ["reconciler", "projector"]),
+        (Role(Kind.TAKING_OVER, 1, 2, Home("dr", 1)), ["ingest", "ingest<dr", "reconciler", "projector", "copier<dr"]),
+        (Role(Kind.STANDBY, 1, 2, Home("dr", 1)), ["ingest", "ingest<dr", "reconciler", "projector", "copier<dr"]),
+        (Role(Kind.HANDING_OVER, 1, 2), ["ingest", "ingest<dr", "reconciler", "projector"]),
         (Role(Kind.ARCHIVE, 1, 2), []),
     ],
     ids=lambda value: value.kind.name if isinstance(value, Role) else "",
 )
 def test_each_role_has_its_components(role, wanted):
-    tasks = tasks_of(role, select(configured(sites={"primary": SITE, "dr": SITE}), ()), ["dr"])
+    context = configured(sites={"primary": SITE, "dr": SITE})
+    tasks = tasks_of(role, select(context, ()), context, "primary")
     assert [f"{task.component}<{task.origin}".rstrip("<") for task in tasks] == [*wanted, "api", "validator"]
 
 
 def test_a_new_topic_generation_restarts_the_engine_but_not_the_dashboard():
-    old, new = (set(tasks_of(Role(Kind.ACTIVE, generation), BASE, [])) for generation in (1, 2))
+    old, new = (set(tasks_of(Role(Kind.ACTIVE, generation), BASE, configured(), "primary")) for generation in (1, 2))
     assert {task.component for task in old & new} == {"api", "validator"}
 
 

@@ -17,7 +17,7 @@ UNKNOWN = {"not_copied": None, "owed": None, "changed": None}
 def row_with(monkeypatch):
     """Return a function that summarizes the failover of `forked`, given the result or the error of `fork_of`."""
     sites = forked()
-    control = SimpleNamespace(commands=sites.commands, forced={2})
+    control = SimpleNamespace(commands=sites.commands, forced={2}, recoveries={})
     monkeypatch.setattr(takeovers, "newest_control", lambda context: (Mock(genesis_value=GENESIS_VALUE), control))
     monkeypatch.setattr(query_sites, "read_to_end", lambda *arguments, upto: iter([sites.order]))
 

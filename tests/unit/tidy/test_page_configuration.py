@@ -19,6 +19,8 @@ PAGE = "docs/reference/CONFIGURATION.md"
 MAIL = 'alerts.receivers.mail.kind = "email"\nalerts.receivers.mail.url = "smtp://mail.example.com"'
 COLLECTORS = """collectors.hpc.kind = "slurm"
 alerts.receivers.book.kind = "plugin"
+sites.dr.kafka = {"bootstrap.servers" = "kafka-dr:9092"}
+sites.dr.redis.url = "redis://redis-dr:6379/0"
 collectors.lab.kind = "temporal"
 collectors.lab.url = "https://temporal.example.com"
 """

@@ -15,7 +15,7 @@ import pytest
 from confluent_kafka import KafkaError
 
 from finality.core import errors
-from finality.core.alerts import FAILURE_NAMES, MONITOR_NAMES
+from finality.core.alerts import FAILURE_NAMES, MONITOR_NAMES, SITE_TAKEOVER
 from finality.core.errors import FinalityError, IntegrityFault, Rejected
 from finality.kafka.client.errors import translate
 from support.tree import PACKAGE, ROOT, nodes_of, python_files
@@ -100,7 +100,9 @@ def test_every_rejection_is_documented() -> None:
 
 
 def test_every_alert_is_documented() -> None:
-    compare("Alerts", first_words("Alert", "_alert") | {*FAILURE_NAMES, *MONITOR_NAMES}, written("Alerts"))
+    compare(
+        "Alerts", first_words("Alert", "_alert") | {*FAILURE_NAMES, *MONITOR_NAMES, SITE_TAKEOVER}, written("Alerts")
+    )
     causes = {code for node in nodes() if isinstance(node, ast.Assign) for code in _assigned_cause(node)}
     causes |= {code for node in nodes() if isinstance(node, ast.Call) for code in _of_quarantine(node)}
     alerts = [node for node in nodes() if isinstance(node, ast.Call) and getattr(node.func, "attr", "") == "_alert"]

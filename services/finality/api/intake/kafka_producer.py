@@ -59,9 +59,9 @@ class _Line:
 
 
 class Outbox:
-    """Sends records to the active site.
+    """Sends records to the site that stores reports.
 
-    `sites` has each cluster's client settings. `leader` returns the active site, or "" while that is unknown.
+    `sites` has each cluster's client settings. `leader` returns that site, or "" while it is unknown, or raises.
     `require_storage` may raise `DependencyError` to refuse a report that Kafka has acknowledged, or would acknowledge.
     """
 

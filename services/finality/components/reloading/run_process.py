@@ -108,9 +108,11 @@ def run_process(
     watching = repeat(lambda: LOGIN_WATCH.step(clusters_of(shared.context), shared.site), _LOGINS_S, "logins")
     watching_stalls = repeat(stalls.step, _STALLS_S, "stalls")
     watching_fold = _watch_fold_version(launch, selected, main)
+    close_failover = _start_failover(host, launch, selected, main)
     try:
         host.run(main, http)
     finally:
+        close_failover()
         watching.set()
         watching_stalls.set()
         watching_fold.set()
@@ -129,6 +131,18 @@ def _watch_fold_version(launch: Launch, selected: Sequence[str], main: Runner) -
         lambda: open_site(shared.context, shared.site), launch.replica, is_whole_site, SystemClock()
     )
     return repeat(lambda: switch.step() if main.is_built else None, _FOLD_SWITCH_S, "fold switch")
+
+
+def _start_failover(host: Host, launch: Launch, selected: Sequence[str], main: Runner) -> Callable[[], None]:
+    """In a voter's process with a second site, start the work of the failover. The returned function ends it."""
+    if set(selected).isdisjoint(VOTER) or len(launch.shared.context.sites) < 2:
+        return lambda: None
+    from finality.features.failover.service import FailoverService
+
+    is_first = launch.slot.startswith("0/")
+    return FailoverService(
+        launch.shared, launch.replica, launch.turn, is_first, lambda: main.is_built, lambda: host.is_stopping
+    ).close
 
 
 def _probe(context: Context, sites: Sequence[str]) -> str:

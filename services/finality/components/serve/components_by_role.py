@@ -58,9 +58,11 @@ def choose_replica(context: Context, site: str, replica: str, selected: Collecti
     return replica or voters[0]
 
 
-def tasks_of(role: Role, selected: Sequence[str], others: Sequence[str]) -> list[Task]:
-    """Return the components to run at a site with this role. `others` are the other configured sites."""
+def tasks_of(role: Role, selected: Sequence[str], context: Context, site: str) -> list[Task]:
+    """Return the components to run at a site with this role. Ingest waits at a standby, ready for a takeover."""
     tasks: list[Task] = []
+    others = [name for name in context.sites if name != site]
+    is_first = role.is_named_active and role.epoch == 1
     own = (role.generation,)
     for name in selected:
         if not COMPONENTS[name].has_generation:
@@ -70,9 +72,10 @@ def tasks_of(role: Role, selected: Sequence[str], others: Sequence[str]) -> list
         elif name == "copier":
             tasks += [Task(name, role.copies.site, (*own, role.copies.generation))] if role.copies else []
         elif name == "ingest":
-            tasks += [Task(name, "", own)] if role.kind is Kind.ACTIVE else []
-            # After a takeover, producers may still send to a former site, which may also hold unreplicated events.
-            tasks += [Task(name, other, own) for other in others if role.is_named_active and role.epoch > 1]
+            # Producers may still send to a former site, and an API stores reports at the standby during an outage.
+            origins = [""] if is_first and not context.failover.is_on else ["", *others]
+            may_lead = role.is_named_active or context.site(site).fed_by == "copier"
+            tasks += [Task(name, origin, own) for origin in origins if may_lead]
         else:
             tasks.append(Task(name, "", own))
     return tasks

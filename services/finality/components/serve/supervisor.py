@@ -17,6 +17,8 @@ from finality.runtime.service_log import SERVICE_LOG
 from finality.site.open_site import open_site
 
 _STEP_S = 0.5
+_TAKEOVER_STEP_S = 0.05  # Consumers at the new standby wait for its copier.
+_TAKEOVER_S = 10.0
 _RECHECK_S = 1.0  # between two checks of a role that is not settled
 _ARCHIVE_S = 30.0  # The archive role can last for days, so between these full checks only new topics are looked for.
 _RESTART_S = 1.0  # A component can learn of a role change before the supervisor does, and must not restart in a loop.
@@ -44,19 +46,19 @@ class Supervisor:
         self._selected = selected
         self._addresses = addresses
         self._start = start
-        self._others = [name for name in self._shared.context.sites if name != self._shared.site]
         self._running: dict[Task, Runner] = before._running if before else {}
         self._stopping: dict[Task, Runner] = before._stopping if before else {}
         self._role: Role | None = before._role if before else None
         self._role_for: ActiveSite | None = None
         self._checked_at = self._confirm_at = 0.0
+        self._changed_at_s = -inf
 
     def step(self) -> int:
         """Check the role, then start and stop components. Raises `DependencyError` while the site's Kafka is down."""
         if self._role is not None:
-            time.sleep(_STEP_S)
+            time.sleep(_TAKEOVER_STEP_S if self._is_in_takeover() else _STEP_S)
         role = self._current_role()
-        wanted = tasks_of(role, self._selected, self._others)
+        wanted = tasks_of(role, self._selected, self._shared.context, self._shared.site)
         self._retire(wanted)
         busy = {task.component for task in self._stopping}
         for task in wanted:
@@ -78,11 +80,18 @@ class Supervisor:
         """Release the shared resources. They close once the last component has ended."""
         self._shared.release()
 
+    def _is_in_takeover(self) -> bool:
+        is_moving = self._role is not None and self._role.kind in (Kind.TAKING_OVER, Kind.HANDING_OVER)
+        return is_moving and time.monotonic() - self._changed_at_s < _TAKEOVER_S
+
     def _current_role(self) -> Role:
         epoch = self._active.epoch()
         known = self._role
         active = epoch.active if epoch is not None else None
-        is_fresh = known is not None and (known.is_settled or time.monotonic() - self._checked_at < _RECHECK_S)
+        recheck_s = 0.0 if self._is_in_takeover() else _RECHECK_S
+        is_fresh = known is not None and (known.is_settled or time.monotonic() - self._checked_at < recheck_s)
+        if known is not None and active is not None and active.epoch != known.epoch:
+            self._changed_at_s = time.monotonic()
         if known is not None and is_fresh and active == self._role_for:
             return known
         site = open_site(self._shared.context, self._shared.site)
@@ -105,9 +114,11 @@ class Supervisor:
             SERVICE_LOG.event("role", text, role=role.kind.value, epoch=role.epoch)
         if role.kind is Kind.ARCHIVE:
             advice = f"run 'finality site failback --prepare --to {site}' to resume"
+            if self._shared.context.failover.is_on:
+                advice = "it becomes the standby once its stranded events are recovered"
             text = f"{role.reason}, so {site} replicates nothing; {advice}"
             SERVICE_LOG.begins("not_replicating", text)
-        elif role.kind is Kind.HANDING_OVER and before is not None and before.kind is role.kind:
+        elif role.kind is Kind.HANDING_OVER and before is not None and not self._is_in_takeover():
             SERVICE_LOG.begins("not_replicating", f"replication to {site} has not started: {role.reason}")
 
     def _retire(self, wanted: Sequence[Task]) -> None:

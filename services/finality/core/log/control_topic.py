@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+import msgspec
+
 from finality.core.interfaces import ActiveSite
 from finality.core.log.accept_input import Home
 from finality.core.log.commands import decode_command, is_gap
@@ -16,6 +18,20 @@ from finality.core.log.input_loss import InputLoss, loss_in
 from finality.core.records import COMMAND, FORCED, GENESIS, KIND, Record
 
 RESTORED = b"restored"  # The kind of a record that marks a restore. It is not a command, so the fold never sees it.
+RECOVERED = b"recovered"  # The kind of a record that holds a `Recovery`. It is not a command either.
+
+
+class Recovery(msgspec.Struct, frozen=True):
+    """States that every event which the failover of `epoch` had stranded was recovered.
+
+    `at_ms` is UTC. `changed` counts the jobs whose outcome differs from the one that the old site had decided, or is
+    None if that is unknown. `has_commands` is true if only the old site has a command, which a person must repeat.
+    """
+
+    epoch: int
+    at_ms: int
+    changed: int | None = None
+    has_commands: bool = False
 
 
 class Numbered(NamedTuple):
@@ -40,6 +56,7 @@ class ControlLog:
       surviving history, so those still in effect were reissued.
     - `homes` maps each epoch to its active site, and `forced` lists the epochs that started with a forced failover.
     - `rules` lists the sites with their voters, initially and after each change.
+    - `recoveries` has the latest `Recovery` of each failover, by epoch.
     """
 
     def __init__(self) -> None:
@@ -51,6 +68,8 @@ class ControlLog:
         self.is_forced = False
         self.forced_at = 0  # the time of the last forced failover or restore, in ns UTC
         self.restored_at = 0
+        self.ordered_at_ms = 0  # the time of `order`, in UTC
+        self.recoveries: dict[int, Recovery] = {}
         self.homes: dict[int, Home] = {}
         self.forced: set[int] = set()
         self.rules: list[tuple[Voters, ...]] = []
@@ -80,6 +99,9 @@ class ControlLog:
         if kind == RESTORED:
             self.restored_at = self.forced_at = record.timestamp * 10**6
             return
+        if kind == RECOVERED:
+            self._read_recovery(record.value or b"")
+            return
         command = decode_command(record.value or b"") if kind == COMMAND else None
         epoch, number = self.last
         fits = command is not None and (
@@ -96,6 +118,7 @@ class ControlLog:
             self.active, self.order = Home(command.site, command.generation), self.commands[-1]
             self.is_forced = any(name == FORCED for name, _ in record.headers)
             self.homes[command.epoch] = self.active
+            self.ordered_at_ms = record.timestamp
             if self.is_forced:
                 self.since = len(self.commands)
                 self.forced.add(command.epoch)
@@ -108,6 +131,13 @@ class ControlLog:
             self._gaps.setdefault((command.topic, command.partition), []).append((command.since, command.upto))
             if (loss := loss_in(command)) is not None:
                 self._losses.append(loss)
+
+    def _read_recovery(self, value: bytes) -> None:
+        try:
+            recovery = msgspec.json.decode(value, type=Recovery)
+            self.recoveries[recovery.epoch] = recovery
+        except msgspec.DecodeError:
+            self.ignored += 1
 
     def _may_rule(self, sites: tuple[Voters, ...]) -> bool:
         """Return whether a `voters` command lists a valid set of sites.

@@ -84,6 +84,7 @@ class _Task:
         self.has_waited = False  # for an open run of its series
         self.tries = 0
         self.is_again = False
+        self.may_have_run = False  # at a site that was cut off, whose record of it may be missing
         self.is_repeat = False  # Its action starts no rerun, and has already been carried out for the job.
         self.is_ours = False
         self.approval: Approval | None = None
@@ -99,8 +100,9 @@ class _Task:
 class Executor:
     """Reads action requests, executes them and reports the results.
 
-    `actions` is keyed by tenant and name. `leads` returns whether this site is active, and `epoch` the current epoch.
-    `pool` runs the requests. Their programs must stop once `is_closing` is true.
+    `actions` is keyed by tenant and name. `leads` returns whether this site may act, and `epoch` the current epoch.
+    `pool` runs the requests. Their programs must stop once `is_closing` is true. `lost_at` returns until when a site
+    that was cut off may have run requests, in ns UTC.
     """
 
     def __init__(
@@ -119,7 +121,9 @@ class Executor:
         need: NeedCheck | None = None,
         epoch: Callable[[], int] = lambda: 1,
         restored_at: int = 0,
+        lost_at: Callable[[], int] = int,
     ) -> None:
+        self._lost_at = lost_at
         self._need = need or NeedCheck(lambda question: "", clock)
         self._epoch = epoch
         self._restored_at = restored_at
@@ -254,6 +258,10 @@ class Executor:
             if known is not None and action is not None and not may_repeat(action):
                 self._end(task, "in doubt", "the executor that started it died; it is not sent twice")
                 return False
+            task.may_have_run = order.time.isdecimal() and int(order.time) < self._lost_at() < order.ends
+            if task.may_have_run and action is not None and not may_repeat(action):
+                self._end(task, "in doubt", "it may have run at the old site before the failover; it is not sent twice")
+                return False
             task.is_again = known is not None
             task.tries = known.tries if known is not None else 0
             return True
@@ -304,7 +312,7 @@ class Executor:
         for task, action in chosen:
             self._hook.at("order.begun", -1)
             task.tries += 1
-            task.running = self._pool.submit(self._carry_out, action, task.order, task.is_again)
+            task.running = self._pool.submit(self._carry_out, action, task.order, task.is_again or task.may_have_run)
 
     def _may_send(self, task: _Task, action: Action, now: int) -> bool:
         """Whether the limits admit a request and its job still needs it. One that is not needed is withdrawn."""

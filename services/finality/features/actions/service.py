@@ -11,6 +11,7 @@ from functools import cache
 from pathlib import Path
 
 from finality.clock import SystemClock
+from finality.core.backing import MARGIN_S
 from finality.core.errors import DependencyError, ResourceUnavailable, UsageError
 from finality.core.interfaces import NoStepHook, StepHook
 from finality.core.notes import Notes
@@ -111,6 +112,11 @@ def executor_of(
         )
         return carry_out(action, means, owners)
 
+    def lost_at() -> int:
+        """Return when the old site's backing had ended at the latest, in ns UTC, or 0 without such a failover."""
+        known = active.epoch() if context.failover.is_on else None
+        return known.began_ms * 10**6 - int(MARGIN_S * 1e9) if known is not None and known.is_forced else 0
+
     for warning in filter(None, map(scope_warning, actions.values())):
         SERVICE_LOG.event("scope_unstated", warning, "warning")
     SERVICE_LOG.event("actions", f"loaded {counted(len(actions), 'action')}", count=len(actions))
@@ -120,7 +126,7 @@ def executor_of(
         actions,
         work,
         _Answers(site),
-        active.is_here,
+        active.may_act,
         clock,
         SERVICE_LOG,
         hook or NoStepHook(),
@@ -128,5 +134,6 @@ def executor_of(
         need=NeedCheck(answer, clock),
         epoch=lambda: known.active.epoch if (known := active.epoch()) else first_epoch,
         restored_at=control.restored_at,
+        lost_at=lost_at,
     )
     return executor

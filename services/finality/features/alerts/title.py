@@ -5,6 +5,7 @@ A title is a list of parts. Those at odd positions are users' text, which must n
 
 from __future__ import annotations
 
+from finality.core.alerts import SITE_TAKEOVER
 from finality.core.contracts.format_durations import rounded_duration
 from finality.core.plurals import counted
 from finality.features.alerts.alert_state import KNOWN, BrokenJob
@@ -152,6 +153,8 @@ def _recovery(notification: AlertNotification) -> list[str]:
         request = root.gist_and_downstream[0]
         return [f"{_lead(notification, 'Resolved')}: ", request or root.title, " no longer waits for approval"]
     lead = _lead(notification, "Recovered")
+    if notification.cause == "SYSTEM" and root is not None and root.job == SITE_TAKEOVER:
+        return [f"{_NOTICE_ENDINGS['aged']}. It said: ", root.text, ""]
     if notification.cause == "SYSTEM" and root is not None:
         return [f"{lead}. The problem was: ", root.text, ""]
     if notification.cause == "BUDGET" and not notification.is_summary:

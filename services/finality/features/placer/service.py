@@ -92,6 +92,7 @@ class PlacerService:
             self._clients = {name: Client(login, _WATCH_S) for name, login in logins_of(context).items()}
             for client in self._clients.values():
                 opened.callback(client.close)
+            desk.is_backed = self._active.is_backed
             self._reporting, self._outcomes = Reporting(desk, notes, shared.site), Outcomes(desk, self._index.jobs)
             self._index.subscribe(self._outcomes)
             opened.callback(self._index.unsubscribe, self._outcomes)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from collections import Counter
+from collections.abc import Callable
 
 from finality.core.errors import Retry
 from finality.core.metrics import Spread
@@ -36,6 +37,7 @@ class PlacerState:
         self.lock = threading.Condition()
         self.journal: Journal | None = None
         self.absence = "the placer is starting"
+        self.is_backed: Callable[[], bool] = lambda: True
         self.closed_until = 0.0
         self.pending: dict[str, Ranking] = {}
         self.jobs: dict[str, set[str]] = {}
@@ -47,7 +49,11 @@ class PlacerState:
     @property
     def trouble(self) -> str:
         """Why the placer cannot grant any claim, or ""."""
-        return self.absence if self.journal is None else self.journal.trouble
+        if self.journal is None:
+            return self.absence
+        return self.journal.trouble or (
+            "" if self.is_backed() else "the site is not backed; see 'finality site status'"
+        )
 
     def writer(self) -> Journal:
         """The journal. Raises `Retry` if there is no usable one."""

@@ -61,8 +61,11 @@ class ApiEndpoint:
         tls = [HTTPSHandler(context=default_tls())] if parts.scheme == "https" else []
         self._opener = build_opener(_NoRedirects(), *tls)
 
-    def post(self, body: bytes, timeout_s: float) -> Response:
-        """Send one request. Raises `ValueError`, whose text may hold the token, if the URL or the token is invalid."""
+    def post(self, body: bytes | None, timeout_s: float) -> Response:
+        """Send one request, which is a GET if it has no body.
+
+        Raises `ValueError`, whose text may hold the token, if the URL or the token is invalid.
+        """
         try:
             with self._opener.open(Request(self._url, body, self._headers), timeout=timeout_s) as response:
                 return Response(response.status, body=response.read(_MAX_BYTES))

@@ -13,6 +13,7 @@ from urllib.parse import urlencode
 
 from finality.features.scripts.api_endpoint import MAX_URLS, ApiEndpoint, urls_in
 from finality.features.scripts.background import Background
+from finality.features.scripts.site_order import SiteOrder
 from finality.features.scripts.spool import MAX_REPORTS, Spool, default_folder, has_key
 
 _REPORTS = "script-runs"
@@ -42,6 +43,7 @@ class Delivery:
     def __init__(self, url: str, token: str, tenant: str) -> None:
         self._url = url
         self._token = token
+        self._order = SiteOrder([partial(_health, one) for one in urls_in(url)[:MAX_URLS]])
         self.tenant = tenant
         self.spool = Spool(default_folder(), *_keys(url, token, tenant))
         self._unstored: dict[Path, bytes] = {}
@@ -179,7 +181,7 @@ class Delivery:
         return True
 
     def post(self, route: str, tenant: str, body: bytes) -> tuple[int, str]:
-        """Post to a route of each site in turn until one handles the request. The result is that of `_post_to`.
+        """Post to each site, the active one first, until one handles the request. The result is that of `_post_to`.
 
         A failed site may never respond, so the next request starts after half a second without waiting for it.
         """
@@ -189,7 +191,7 @@ class Delivery:
         if len(urls) > MAX_URLS:
             return 0, f"FINALITY_URL can list at most {MAX_URLS} URLs"
         results: SimpleQueue[tuple[int, str]] = SimpleQueue()
-        unasked = list(urls)
+        unasked = [urls[place] for place in self._order.places()]
         failures = list[tuple[int, str]]()
 
         def ask(url: str) -> None:
@@ -229,6 +231,10 @@ class Delivery:
             return status, f"unexpected HTTP {status}; check FINALITY_URL"
         # A 400 without a problem document comes from something else, such as a TLS port that got plain HTTP.
         return (status if detail else 0), f"HTTP {status}: {detail or 'check FINALITY_URL'}"
+
+
+def _health(url: str, timeout_s: float) -> bytes:
+    return ApiEndpoint(f"{url}/api/v1/health/accepting", "", "finality-exec").post(None, timeout_s).body
 
 
 def _unknown_runs(answer: bytes) -> list[str]:

@@ -45,6 +45,7 @@ from finality.features.self_monitoring.new_dead_letters import NewDeadLetters
 from finality.features.self_monitoring.notifier import SYSTEM_ALERTS, Notifier
 from finality.features.self_monitoring.probe import Place, Probe
 from finality.features.self_monitoring.problem_grouping import MonitorProblem, group_findings
+from finality.features.self_monitoring.site_roles import check_backing, takeover_notice
 from finality.host.shared_resources import Shared
 from finality.kafka.alerts_topic import read_alerts
 from finality.kafka.client.read_to_end import end_offsets, offsets_at, read_to_end
@@ -182,11 +183,11 @@ class Monitor:
                 raise DependencyError(self._notes.trouble)
             if is_active and self._notifier is not None:
                 found += check_log_time(site, self._now())
-            if self._presence.component == "api":
-                with suppress(UsageError):  # The topic `processes` is missing until an upgraded site is set up again.
-                    found += check_processes(site, is_active and has_actions(self._shared.context), self._now())
-                if is_active:
-                    found += self._dead_letters.check(site, self._now())
+            with suppress(UsageError):  # An upgraded site lacks the topic or its permission until it is set up again.
+                found += check_processes(site, is_active and has_actions(self._shared.context), self._now())
+            if is_active and self._presence.component == "api":
+                found += self._dead_letters.check(site, self._now())
+            found += check_backing(self._active)
             if is_active and self._notifier is not None:  # This comes last, so that a collector's own alert is quoted.
                 found += check_collectors(self._shared.context, self._notes.notes, self._now())
         except FinalityError as error:
@@ -248,6 +249,8 @@ class Monitor:
                 found += missing_parts(presences.values(), site, self._active.name(), context.sites, now)
             if any(row.site == site and row.is_alive(now) and row.is_rebuilding for row in presences.values()):
                 found = list(map(with_rebuild, found))
+            if self._active.is_here():
+                found += takeover_notice(self._active.epoch(), self._notes.notes, now)
         if self._notifier is None:
             senders = self._shared.singleton(Senders)
             self._notifier = Notifier(site, context.alerts, self._notes.notes, self._clock, senders)
@@ -385,10 +388,7 @@ def check_collectors(context: Context, notes: Notes, now: int) -> Iterator[Monit
 
 
 def check_processes(site: OpenSite, expects_executor: bool, now: int) -> Iterator[MonitorProblem]:
-    """Yield the problems that other processes report.
-
-    The API may read these topics, but a validator with its own login may not.
-    """
+    """Yield the problems that other processes report."""
     for told in read_alerts(site.kafka, site.names).values():
         if told.open:
             alert = told.alert

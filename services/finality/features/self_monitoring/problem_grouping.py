@@ -24,9 +24,15 @@ _SHORT_WAITS_S = {
     "DUPLICATE_VOTER": 30,
     "KAFKA_UNREACHABLE": 60,
     "SITE_SILENT": 60,
+    "SITE_NOT_BACKED": 60,
+    "SITE_TAKEOVER": 0,
+    "COMMANDS_STRANDED": 0,
+    "FAILOVER_BLOCKED": 30,
+    "STANDBY_MISSING": 30,  # The voters report this and the next one only once they have lasted for a minute.
+    "REJOIN_BLOCKED": 30,
 }
 # All of these mean that outcomes are not being decided. An earlier one explains the later ones.
-_OUTAGE = ("KAFKA_UNREACHABLE", "STALLED", "LOG_TIME_HELD", "PROBE_LOST")
+_OUTAGE = ("KAFKA_UNREACHABLE", "SITE_NOT_BACKED", "STALLED", "LOG_TIME_HELD", "PROBE_LOST")
 _BY_SUBJECT = (
     "COMPONENT_FAILED",
     "COMPONENT_STALLED",
@@ -79,6 +85,10 @@ class MonitorProblem(msgspec.Struct, frozen=True):
             return "outcomes"
         if self.name == "SITE_UNAVAILABLE":  # It shares the alert of SITE_SILENT.
             return f"site/{self.cause}"
+        if self.name == "STANDBY_MISSING":  # So does this one, which keeps it open until the standby works.
+            return f"site/{self.subject}"
+        if self.name == "SITE_TAKEOVER":
+            return f"takeover/{self.subject}"
         if self.name in (*_BY_SUBJECT, *_LATE_REPORTS):
             return f"{self.name.partition('_')[0].lower()}/{self.subject}"
         return self.name.lower()
@@ -89,6 +99,8 @@ def _without_explained(findings: list[MonitorProblem]) -> list[MonitorProblem]:
     if any(row.group == "component/index" for row in findings):
         findings = [row for row in findings if row.name != "PROBE_LOST"]
     names = {row.name for row in findings}
+    if "SITE_NOT_BACKED" in names:  # The validator then stands by.
+        findings = [row for row in findings if (row.name, row.subject) != ("COMPONENT_STOPPED", "validator")]
     explained = {"copier"} if "SITE_SILENT" in names else set()
     if any((row.name, row.cause) == ("STALLED", "REDIS") for row in findings):
         explained.add("projector")  # Its job table waits for the same Redis as the voters.

@@ -30,7 +30,7 @@ from functools import partial
 from threading import Lock
 from typing import NamedTuple
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Message, TopicPartition
+from confluent_kafka import OFFSET_END, Consumer, KafkaError, KafkaException, Message, TopicPartition
 
 from finality.core.errors import AccessDenied, Disposition, FinalityError, IntegrityFault, Retry, UsageError
 from finality.core.interfaces import RawRecord, SourcePartition
@@ -52,6 +52,8 @@ _GROUP: dict[str, object] = {
     "isolation.level": "read_committed",
     "enable.partition.eof": True,
 }
+# Members learn of a rebalance from their heartbeat, and a new partition waits for the fetch that is under way.
+_QUICK: dict[str, object] = {"heartbeat.interval.ms": 250, "fetch.wait.max.ms": 250}
 _CALL_S = 10.0
 _GATHER_S = 0.005  # how long a record waits for others, because each batch costs a request and its acknowledgement
 _MOVED_ON = (
@@ -75,6 +77,8 @@ class KafkaGroupReader:
     - `stood` returns the last known position of a partition that has no committed offset.
     - `owed` returns, by topic ID and partition, offsets from which records must be read again although later ones were
       committed. It is called at each assignment, after the committed offsets are fetched.
+    - With `is_quick`, a rebalance takes less time, at the price of more requests.
+    - `idle_topic` is the topic for which `idle` stays in the group, or "" to leave it.
     """
 
     def __init__(
@@ -87,6 +91,8 @@ class KafkaGroupReader:
         session_ms: int = 10_000,
         stood: Stood = lambda topic, partition: None,
         owed: Callable[[], Mapping[tuple[str, int], int]] = dict,
+        is_quick: bool = False,
+        idle_topic: str = "",
     ) -> None:
         """Create the consumer without joining the group yet. Raises `UsageError` for a topic that does not exist."""
         self._settings = settings
@@ -108,7 +114,9 @@ class KafkaGroupReader:
         self._polling = Lock()
         self._markers = TrailingMarkers()
         config = {**CONSUMER, **LASTING, **_GROUP, "group.id": group, "session.timeout.ms": session_ms}
-        self._consumer, self.events = open_consumer(settings, group, config)
+        self._consumer, self.events = open_consumer(settings, group, config | (_QUICK if is_quick else {}))
+        self._idle_topic = idle_topic
+        self._is_idle = False
         self._wanted = list(topics) or ["^" + prefix.replace(".", "[.]") + ".+"]
         self._is_member = self._must_rejoin = False
         self._committing: Future[object] | None = None
@@ -120,6 +128,9 @@ class KafkaGroupReader:
         cluster is unreachable.
         """
         self._await_commit()
+        if self._is_idle:
+            self._is_idle = self._is_member = False
+            self._must_rejoin = any(row.topic != self._idle_topic for row in self._consumer.assignment())
         if self._must_rejoin:
             self._must_rejoin = self._is_member = False
             self._consumer.unsubscribe()
@@ -214,6 +225,23 @@ class KafkaGroupReader:
         self._opened.clear()
         self._must_rejoin = self._is_member  # The next poll does it, because a commit may still block the client.
 
+    def idle(self) -> None:
+        """Leave the source partitions to other members until the next `poll`. Call this regularly, after `rejoin`.
+
+        Brokers delay the first member of an empty group by three seconds. A member that stays for `idle_topic` spares
+        itself and others that wait.
+        """
+        if self._is_committing:
+            return
+        if not self._is_idle:
+            self._is_idle = True
+            if self._idle_topic:
+                self._subscribe()
+            else:
+                self._consumer.unsubscribe()
+        with self._polling, suppress(KafkaException):
+            self._consumer.consume(100, 0)
+
     def commit(self, offsets: Sequence[tuple[SourcePartition, int]]) -> None:
         """Commit resume offsets. Raises `Retry` if the group has rebalanced or does not respond."""
         if not offsets:
@@ -259,7 +287,8 @@ class KafkaGroupReader:
         self._ends = ends
 
     def _subscribe(self) -> None:
-        self._consumer.subscribe(self._wanted, on_assign=self._assigned, on_revoke=self._revoked, on_lost=self._revoked)
+        topics = [self._idle_topic] if self._is_idle else self._wanted
+        self._consumer.subscribe(topics, on_assign=self._assigned, on_revoke=self._revoked, on_lost=self._revoked)
 
     def _give_up(self) -> FinalityError:
         """Return the error of a failed assignment.
@@ -314,7 +343,11 @@ class KafkaGroupReader:
 
     def _assigned(self, consumer: Consumer, partitions: list[TopicPartition]) -> None:
         try:
-            consumer.incremental_assign(self._starts(consumer, partitions))
+            unread = [row for row in partitions if self._is_idle or row.topic == self._idle_topic]
+            starts = self._starts(consumer, [row for row in partitions if row not in unread])
+            consumer.incremental_assign(
+                [*starts, *(TopicPartition(row.topic, row.partition, OFFSET_END) for row in unread)]
+            )
         except KafkaException as error:
             self._fault = translate(error.args[0], _WHERE)
         except FinalityError as error:

@@ -154,6 +154,18 @@ def report_of(
     }
 
 
+def open_records(report: dict[str, Any]) -> tuple[int, int]:
+    """Return how many event records and copies of commands are still only at the old site of a complete report."""
+    commands = sum(row["fate"] == "OPEN" and row["kind"] == "command" for row in report["orphans"])
+    return report["sums"]["fates"]["OPEN"] - commands, commands
+
+
+def changed_outcomes(report: dict[str, Any]) -> int | None:
+    """Return how many jobs have another outcome than the old site had decided, or None if not all are listed."""
+    is_listed = len(report["outcomes"]) == report["sums"]["outcomes"]
+    return sum(row["verdict"] != "same" for row in report["outcomes"]) if is_listed else None
+
+
 def opening_of(log: Partition, stream: bytes, takeover: Takeover, partition: int) -> Opening:
     """The entry that began the epoch in a partition of the new site's log. Raises `Failed` while there is none."""
     found = find_opening(log, stream, takeover.epoch)

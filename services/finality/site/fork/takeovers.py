@@ -9,15 +9,15 @@ from finality.core.log.commands import decode_command
 from finality.core.log.control_topic import ControlLog
 from finality.settings import Context
 from finality.site.fork.query_sites import epoch_record, fork_of, newest_control
-from finality.site.fork.report import takeover_of, time_of
+from finality.site.fork.report import changed_outcomes, takeover_of, time_of
 from finality.site.open_site import OpenSite
 
 
 def takeovers_of(context: Context, most: int) -> list[dict[str, Any]]:
     """Return the latest takeovers, newest first. Raises `DependencyError` if no site is reachable.
 
-    If `trouble` is not empty, it explains why `not_copied`, `owed` and `changed` are None. `changed` is also None if
-    the fork report has more outcomes than it lists.
+    If `trouble` is not empty, it explains why `not_copied` is None, and so are `owed` and `changed` unless the
+    recovery was recorded as complete. `changed` is also None if the fork report has more outcomes than it lists.
     """
     if len(context.sites) < 2:
         return []
@@ -37,6 +37,8 @@ def _row_of(context: Context, site: OpenSite, control: ControlLog, epoch: int) -
         "planned": epoch not in control.forced,
         **dict.fromkeys(("at", "not_copied", "owed", "changed")),
     }
+    if (recovery := control.recoveries.get(epoch)) is not None and not recovery.has_commands:
+        row |= {"owed": 0, "changed": recovery.changed}  # The old site may since have been lost.
     try:
         row["at"] = time_of(epoch_record(site, takeover).timestamp)
         report, trouble = fork_of(context, epoch)
@@ -46,6 +48,5 @@ def _row_of(context: Context, site: OpenSite, control: ControlLog, epoch: int) -
     if report["complete"]:
         row["not_copied"] = report["recovery_point"]["records"]
         row["owed"] = report["sums"]["fates"]["OPEN"] + report["sums"]["unread"]
-    if len(report["outcomes"]) == report["sums"]["outcomes"]:
-        row["changed"] = sum(told["verdict"] != "same" for told in report["outcomes"])
+        row["changed"] = changed_outcomes(report)
     return {**row, "trouble": trouble}

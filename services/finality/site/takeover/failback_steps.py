@@ -17,7 +17,7 @@ from finality.kafka.setup.cluster_topics import KafkaSite
 from finality.kafka.setup.generations import create_generation
 from finality.settings import Context
 from finality.site.fork.query_sites import fork_of, newest_control, was_planned
-from finality.site.fork.report import Progress, Takeover, takeover_of
+from finality.site.fork.report import Progress, Takeover, open_records, takeover_of
 from finality.site.open_site import KnownSites, OpenSite
 from finality.site.replication_lag import lag_of
 from finality.site.status import rows_of, tips_of
@@ -154,8 +154,7 @@ class FailbackSteps:
             return
         if trouble:
             raise DependencyError(f"{self._site} cannot become active again yet: {trouble}")
-        commands = sum(row["fate"] == "OPEN" and row["kind"] == "command" for row in report["orphans"])
-        self._owed = report["sums"]["fates"]["OPEN"] - commands  # Operators decide whether those commands still apply.
+        self._owed, _ = open_records(report)  # Operators decide whether the old site's commands still apply.
 
 
 def _is_led(site: OpenSite, newest: ControlLog) -> bool:

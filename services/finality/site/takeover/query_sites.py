@@ -54,17 +54,17 @@ class Sites:
 def ask(context: Context, sites: Sites) -> dict[str, ObservedSite]:
     """Return the state of each site, as `judge` needs it."""
     found = {name: ObservedSite(trouble=text) for name, text in sites.troubles.items()}
-    found |= zip(sites.opened, map_concurrently(_seen_or_trouble, sites.opened.values()), strict=True)
+    found |= zip(sites.opened, map_concurrently(observe, sites.opened.values()), strict=True)
     leads = max((row.leads for row in found.values() if row.leads is not None), default=None)
     first = sites.opened.get(leads.site) if leads is not None else None
-    if first is not None:
-        for name, site in sites.opened.items():
-            if site is not first and not found[name].trouble:
-                found[name] = found[name]._replace(lag=_lag(first, site))
+    for name, site in sites.opened.items():
+        if site is not first:
+            found[name] = found[name]._replace(lag=None if first is None or found[name].trouble else _lag(first, site))
     return {name: found[name] for name in context.sites}
 
 
-def _seen_or_trouble(site: OpenSite) -> ObservedSite:
+def observe(site: OpenSite) -> ObservedSite:
+    """Return the state of one site, without its replication lag."""
     try:
         return _seen(site)
     except _LOST as error:

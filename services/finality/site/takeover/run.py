@@ -12,7 +12,7 @@ All progress is stored in the control topics and logs, so the next attempt resum
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import closing
 from datetime import UTC, datetime
 from time import monotonic
@@ -28,9 +28,10 @@ from finality.kafka.client.concurrent_calls import map_concurrently
 from finality.kafka.send_command import read_control
 from finality.settings import Context
 from finality.site.open_site import OpenSite
+from finality.site.parties import back_alone
 from finality.site.status import tails_of
 from finality.site.takeover.epoch_command import carry_over, order, ordered_at
-from finality.site.takeover.preconditions import Move, TakeoverRequest, judge
+from finality.site.takeover.preconditions import Move, ObservedSite, TakeoverRequest, judge
 from finality.site.takeover.query_sites import Sites, ask
 
 Tell = Callable[[str], None]
@@ -60,9 +61,9 @@ def take_over(
     if not move.is_ordered:
         tell(f"{move.target.site} is taking over from {move.old}, in epoch {move.target.epoch}")
     if not move.planned:
-        if not move.is_ordered:
-            _record_last_epoch(new, max(row.leads for row in seen.values() if row.leads is not None))
-        order(new, move.target, wanted.fenced)
+        order_failover(new, move, seen, wanted.fenced)
+        if context.failover.is_on:
+            _back(new, move, tell)
     # In a switchover, no event is ingested between the epoch command and the moment at which this code sees it
     # replicated. The logs are therefore opened first.
     with closing(_Follower(move, new, old if move.planned else None)) as follower:
@@ -80,10 +81,23 @@ def take_over(
     return _document(move, wanted, follower.logs[-1].rows, debts, began_ms)
 
 
-def _record_last_epoch(new: OpenSite, leads: ActiveSite) -> None:
-    """Record the previously active site in the new site's control topic, for the fork report and the failback."""
-    if read_control(new.kafka, new.names).last[0] < leads.epoch:
+def order_failover(new: OpenSite, move: Move, seen: Mapping[str, ObservedSite], fenced: str) -> None:
+    """Write a failover's epoch command to the new site's control topic. The site then does the rest.
+
+    The topic must first name the previously active site, for the fork report and the failback.
+    """
+    leads = max(row.leads for row in seen.values() if row.leads is not None)
+    if not move.is_ordered and read_control(new.kafka, new.names).last[0] < leads.epoch:
         order(new, leads)
+    order(new, move.target, fenced)
+
+
+def _back(new: OpenSite, move: Move, tell: Tell) -> None:
+    """Spare the new site the wait for its lease, because the operator has vouched for the old site."""
+    try:
+        back_alone(new, move.target.epoch)
+    except FinalityError as error:
+        tell(f"{new.name} must wait until the witness backs it: {error}")
 
 
 class _Follower:

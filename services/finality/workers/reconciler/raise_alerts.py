@@ -36,12 +36,20 @@ class _Twin(NamedTuple):
 class Alarms:
     """Computes one partition's alerts. `name` is the voter ID, and `stall_ms` is how long entries may wait.
 
-    `redis_trouble` returns the vote store's last error.
+    `redis_trouble` returns the vote store's last error, and `is_backed` whether the site may publish.
     """
 
-    __slots__ = ("_index", "_name", "_redis_trouble", "_replica", "_since", "_stall_ns", "_twin")
+    __slots__ = ("_index", "_is_backed", "_name", "_redis_trouble", "_replica", "_since", "_stall_ns", "_twin")
 
-    def __init__(self, replica: Replica, name: str, stall_ms: int, redis_trouble: Callable[[], str] = str) -> None:
+    def __init__(
+        self,
+        replica: Replica,
+        name: str,
+        stall_ms: int,
+        redis_trouble: Callable[[], str] = str,
+        is_backed: Callable[[], bool] = lambda: True,
+    ) -> None:
+        self._is_backed = is_backed
         self._redis_trouble = redis_trouble
         self._replica = replica
         self._name = name
@@ -149,6 +157,9 @@ class Alarms:
         elif len(alive) < voters.quorum:
             cause = "VOTERS"
             why = f"{counted(len(alive), 'voter')} running, but the quorum is {voters.quorum}; start {silent}"
+        elif not self._is_backed():
+            cause = "BACKING"
+            why = "the site is not backed; check its connections to the witness and to the other site's Redis"
         elif _is_split(view, voters):
             cause = "SPLIT"
             why = (

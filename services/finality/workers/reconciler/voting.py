@@ -62,7 +62,7 @@ class Voting:
         A sole voter is its own quorum, and needs Redis only to renew its lease.
         """
         view = place.seat.with_sole_vote(place.view) if place.view is not None else None
-        if view is None or not place.claim.holds(view) or not place.claim.is_fit(now):
+        if view is None or not place.claim.holds(view) or not place.claim.is_fit(now) or not self._ports.is_backed():
             return False
         if _is_over(place.seat.replica, self._ports.others.newest()) or not place.seat.publish(view, now):
             return False
@@ -153,7 +153,7 @@ class Voting:
             self._succeed(place, view, now)
             return
         seat.stand(now, seat.replica.tip.epoch)
-        if seat.publish(view, now):
+        if self._ports.is_backed() and seat.publish(view, now):
             self.times.add((self._ports.clock.monotonic_ns() - place.asked[1]) / 1e9)
 
     def _succeed(self, place: PartitionContext, view: PartitionView, now: int) -> None:

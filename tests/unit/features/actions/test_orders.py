@@ -258,3 +258,15 @@ def test_a_request_is_sent_only_after_its_start_is_recorded(target: ActionTarget
     assert case.results == [(order, True)]
     assert len(target.seen) == 1
     case.close()
+
+
+@pytest.mark.parametrize(("idempotent", "state"), [(False, "in doubt"), (True, "done")])
+def test_a_request_that_a_lost_site_may_have_run_is_sent_only_if_that_is_safe(target, idempotent, state):
+    case = http_case(target, idempotent)
+    lost_at = case.now
+    old, new = (enqueue_request(case, number, time=str(lost_at - age)) for number, age in enumerate((1, 0), 1))
+    case.run(case.begin(lost_at=lambda: lost_at), 1 + idempotent)
+    assert {ident: row.state for ident, row in orders_in(case.notes.notes, case.now).items()} == {
+        old: state,
+        new: "done",
+    }

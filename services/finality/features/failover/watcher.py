@@ -4,6 +4,7 @@
 | --- | --- |
 | It responds, and has running voters. | Wait. |
 | It is unreachable or has no voters, for less than `after_s`. | Wait. |
+| That has lasted longer, but the last known replication lag is too large. | Wait. |
 | That has lasted longer. | Run every witness, which is a user's program that confirms the outage. |
 | All witnesses have confirmed it. | Run the fence, which must make sure that the old site is stopped. |
 | The fence has succeeded. | Start a failover. |
@@ -19,6 +20,7 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from finality.core.errors import FinalityError, UsageError
+from finality.features.failover.obstacles import excess_lag
 
 _PROGRAM_S = 60.0
 
@@ -27,19 +29,24 @@ class Policy(NamedTuple):
     """The conditions for an automatic failover.
 
     `after_s` is how long the active site must be down. `witnesses` and `fence` are programs with their arguments.
-    Without a fence, both sites may be active for a while.
+    Without a fence, both sites may be active for a while. `max_lag_s` limits the replication lag.
     """
 
     after_s: float
     witnesses: Sequence[Sequence[str]] = ()
     fence: Sequence[str] = ()
+    max_lag_s: float = 30.0
 
 
 class Sight(NamedTuple):
-    """One observation. `leads` is the active site, and `gone` explains why it counts as down, or is ""."""
+    """One observation. `leads` is the active site, and `gone` explains why it counts as down, or is "".
+
+    `lag_s` is the standby's replication lag, or None if it could not be measured.
+    """
 
     leads: str
     gone: str
+    lag_s: float | None = None
 
 
 class Watcher:
@@ -65,6 +72,7 @@ class Watcher:
         self._take_over = take_over
         self._tell = tell
         self._gone_since: float | None = None
+        self._lag_s: float | None = None
         self._told = ""
 
     def step(self, now: float) -> bool:
@@ -78,18 +86,23 @@ class Watcher:
         if sight.leads == self._site:
             self._say(f"{self._site} is active")
             return True
+        if sight.lag_s is not None or not sight.gone:
+            self._lag_s = sight.lag_s
         if not sight.gone:
             self._gone_since = None
             self._say(f"{sight.leads} is active and reachable")
             return False
         if self._gone_since is None:
             self._gone_since = now
-        self._say(f"{sight.leads} is down: {sight.gone}")
+            self._say(f"{sight.leads} is down: {sight.gone}")
         if now - self._gone_since >= self._policy.after_s:
             self._act(sight.leads)
         return False
 
     def _act(self, old: str) -> None:
+        if lagging := excess_lag(self._lag_s, self._policy.max_lag_s):
+            self._say(f"no failover to {self._site}, because {lagging}; repair {old}, or run 'finality site failover'")
+            return
         for witness in self._policy.witnesses:
             doubt = self._run(witness)
             if doubt:

@@ -7,10 +7,10 @@ import sys
 import pytest
 
 from finality.core.errors import DependencyError, UsageError
-from finality.site.takeover.auto_failover import Policy, Sight, Watcher, run_program, words_of
+from finality.features.failover.watcher import Policy, Sight, Watcher, run_program, words_of
 
-AWAY = Sight("primary", "no broker answers")
-WELL = Sight("primary", "")
+AWAY = Sight("primary", "no voter is running there", 1.0)
+WELL = Sight("primary", "", 1.0)
 ASK = ("ask",)
 FENCE = ("fence", "primary")
 
@@ -71,6 +71,17 @@ def test_failed_confirmation_or_fencing_blocks_failover(no: tuple[str, ...]) -> 
     desk.answers[no] = ""
     desk.watcher.step(75)
     assert desk.taken == ["fence primary"]
+
+
+@pytest.mark.parametrize(("lag_s", "reason"), [(1.0, ""), (31.0, "exceeds failover.max_lag"), (None, "is unknown")])
+def test_the_last_known_lag_decides_when_the_site_cannot_be_read(lag_s, reason) -> None:
+    desk = Desk()
+    lost = Sight("primary", "no broker answers")
+    for at, sight in ((0, Sight("primary", "", lag_s)), (5, lost), (70, lost)):
+        desk.sight = sight
+        desk.watcher.step(at)
+    assert desk.ran == ([] if reason else [ASK, FENCE])
+    assert reason in desk.lines[-1]
 
 
 def test_programs_are_run_without_a_shell() -> None:
