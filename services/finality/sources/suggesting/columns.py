@@ -1,41 +1,54 @@
 """Flattens sample records into columns: one for each path to a string, number or boolean."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Sequence
-from typing import Any, NamedTuple
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any
 
 from finality.sources.declared.csv_tables import plain_name
+from finality.sources.declared.missing_values import PLACEHOLDERS, is_missing
 from finality.sources.declared.paths import MEMBER_NAME, scalar_text
 
 _MAX_COLUMNS = 500
 _MAX_DEPTH = 5
+_WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+|[^\W\d_]+")
+_GLUED = re.compile(  # SQL drops the case that separates the words of `StartTime` and `JobID`.
+    r"(?<=\w{3})(?=(?:(?:date)?time(?:stamp)?|date|name|(?<!val)(?<!pa)id|(?<=ed)(?:at|on|by))\b)"
+    r"|(?:(?<=job|run)|(?<=task|real)|(?<=actual))(?=start|end|stop|finish)"
+)
 _PLAIN_STEP = re.compile(r"""[^.\[\]"'{}$][^.\[\]"'{}]*""")
 _PLAIN_YAML = re.compile(r"(?!(?:y|n|yes|no|on|off|true|false|null)$)[a-z_$][a-z0-9_./-]*", re.IGNORECASE | re.ASCII)
 
 
-class Column(NamedTuple):
-    """One path and its values, keyed by sample index. `name` is the last path segment, without case or separators."""
+@dataclass(frozen=True, eq=False)
+class Column:
+    """One path and its values, by sample index. `name` is the last path segment, without case or separators."""
 
     path: str
     name: str
     values: dict[int, Any]
 
-    @property
+    @cached_property
     def texts(self) -> list[str]:
         """The distinct values as text, in the order of their first appearance."""
-        return list(dict.fromkeys(scalar_text(value) or "" for value in self.values.values()))
+        return list(dict.fromkeys(map(self.text, self.values)))
+
+    @cached_property
+    def steps(self) -> list[str]:
+        """The segments of the path, each as lower-case words with spaces between them."""
+        steps = re.findall(r'[^.\[\]"]+', re.sub(r"\[\w+=.*?\]", "", self.path))
+        return [_GLUED.sub(" ", " ".join(_WORD.findall(step)).lower()) for step in steps] or [""]
 
     def text(self, row: int) -> str:
         """The value in one sample, or "" if it has none."""
         return scalar_text(self.values.get(row)) or ""
 
 
-def is_null(text: str) -> bool:
-    """Whether a text is how an export writes a missing value."""
-    return text.lower() in ("", "null", "\\n", "<null>", "(null)")
+def whole_words(pattern: str) -> re.Pattern[str]:
+    """Compile a pattern that matches only whole words in the steps of a column."""
+    return re.compile(rf"\b(?:{pattern})\b")
 
 
 def quoted(text: str) -> str:
@@ -66,15 +79,19 @@ def _final_condition(conditions: list[Any], path: str) -> Iterator[tuple[str, st
 
 
 def columns_of(samples: Sequence[dict[str, Any]]) -> list[Column]:
-    """The columns, in the order of their first appearance."""
+    """The columns, in the order of their first appearance, and without the values that a mapping takes as missing."""
     found: dict[str, Column] = {}
     for row, sample in enumerate(samples):
         for path, name, value in _members(sample):
-            if scalar_text(value) and (path in found or len(found) < _MAX_COLUMNS):
+            if scalar_text(value) and not is_missing(value) and (path in found or len(found) < _MAX_COLUMNS):
                 if path not in found:
                     found[path] = Column(path, plain_name(name.rpartition(".")[2]), {})
                 found[path].values[row] = value
-    return [column for column in found.values() if not all(map(is_null, column.texts))]
+    for path, column in found.items():
+        if all(text in PLACEHOLDERS or re.search("[0-9]", text) for text in column.texts):
+            values = {row: value for row, value in column.values.items() if not is_missing(value, PLACEHOLDERS)}
+            found[path] = Column(path, column.name, values)
+    return [column for column in found.values() if column.values]
 
 
 def keyed_in(samples: Sequence[dict[str, Any]]) -> dict[str, list[dict[str, Any]]]:

@@ -4,8 +4,6 @@ That is probable if a run starts or ends again after it has succeeded, has attem
 A draft then tries other fields, and joins of up to four.
 """
 
-from __future__ import annotations
-
 from itertools import permutations
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Recognises records that one of the presets reads."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from itertools import islice
@@ -9,10 +7,9 @@ from typing import Any
 
 from finality.core.errors import Rejected
 from finality.sources.base import Reading
-from finality.sources.declared.document import load_source_documents
-from finality.sources.declared.mapping import compile_source
 from finality.sources.declared.presets import preset_names, preset_text
 from finality.sources.reading.payload import json_value
+from finality.sources.suggesting.trial_run import results_of
 
 _PROBE = 50  # records
 
@@ -20,17 +17,9 @@ _PROBE = 50  # records
 def preset_for(samples: Sequence[Any]) -> str:
     """Return the first preset that maps more samples cleanly than it has problems with, or ""."""
     for name in preset_names():
-        source = compile_source(load_source_documents(preset_text(name), name)[0])
-        good = bad = 0
-        for sample in samples:
-            try:
-                mapped = source.map_decoded(sample, (), None, -1)
-            except Rejected:
-                bad += 1
-            else:
-                bad += bool(mapped.unknown)
-                good += bool(mapped.events and not mapped.unknown)
-        if good > bad:
+        results = list(results_of(preset_text(name), samples))
+        good = sum(bool(mapped.events and not mapped.unknown) for mapped, _ in results)
+        if good > sum(bool(code or mapped.unknown) for mapped, code in results):
             return name
     return ""
 

@@ -1,12 +1,10 @@
 """Withdraws a draft's successes if a field that the draft does not read contradicts them, or could as well decide."""
 
-from __future__ import annotations
-
 import re
 
 from finality.sources.declared.csv_tables import plain_name
 from finality.sources.suggesting import statuses
-from finality.sources.suggesting.columns import Column, is_null
+from finality.sources.suggesting.columns import Column
 from finality.sources.suggesting.statuses import Status, distance, has_results, is_of_other_run, phase_of
 
 _BAD = ("FAILED", "CANCELLED")
@@ -53,7 +51,7 @@ def _is_setting(column: Column, status: Status) -> bool:
     is_text = not statuses.truths_of(column) and not all(map(_NUMBER.fullmatch, column.texts))
     if not (is_text and statuses.ERROR.search(plain_name(column.path))) or len(status.phases) < _MIN_RUNS:
         return False
-    return not any(is_null(text) or text.lower() in statuses.NO_ERROR for text in map(column.text, status.phases))
+    return not any(text.lower() in ("", *statuses.NO_ERROR) for text in map(column.text, status.phases))
 
 
 def _paths(columns: list[Column]) -> str:
@@ -75,7 +73,7 @@ def _flag_phase(column: Column) -> str:
 
 def _failures(column: Column) -> set[int] | None:
     """Return the samples in which a column shows a failure, or None if it does not look like a result."""
-    texts = {row: column.text(row).lower() for row in column.values if not is_null(column.text(row))}
+    texts = {row: column.text(row).lower() for row in column.values}
     is_numeric = all(map(_NUMBER.fullmatch, texts.values()))
     if is_numeric and _CODE.search(plain_name(column.path) if column.name == "code" else column.name):
         return {row for row, text in texts.items() if text.strip("0.:")}

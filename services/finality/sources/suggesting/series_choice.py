@@ -1,101 +1,88 @@
-"""Chooses the columns that name a run and its recurring job. Names rank the candidates, and values decide."""
-
-from __future__ import annotations
+"""Lists the columns that could name a run and its recurring job. The samples veto columns, and names rank them."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
-from finality.sources.suggesting.columns import Column, is_null
-from finality.sources.suggesting.statuses import ERROR, STATUS_NAMES, has_results, truths_of
+from finality.sources.suggesting.columns import Column, whole_words
+from finality.sources.suggesting.statuses import ERROR, STATUS_NAMES, has_results, is_of_other_run, truths_of
 
-_KINDS = ("job", "task", "pipeline", "workflow", "dag", "flow", "process", "package", "script", "statemachine")
-_SUBJECT = re.compile(rf"({'|'.join(_KINDS)})(?:definition)?(name|id|key|arn|code|slug|)$")
+_KINDS = ("job", "task", "pipeline", "workflow", "dag", "flow", "process", "package", "script", "state machine")
+_SUBJECT = whole_words(rf"({'|'.join(_KINDS)})(?: definition)?(?: (name|id|key|arn|code|slug))?$")
 # Some systems have no job name, and identify only the thing that the job works on.
-_OTHER_SUBJECT = re.compile(
-    "(connection|connector|dataset|definition|template|app|application|report|function)(name|id)"
+_WORK = whole_words("(connection|connector|dataset|definition|template|app|application|report|function) (name|id)$")
+_SORT = whole_words(rf"(kind|class|handler|worker|command|action|operation|name|title|({'|'.join(_KINDS)}) type)$")
+# These say who started a run, where it ran or how. Their values recur and alternate just as the names of jobs do.
+_CIRCUMSTANCE = whole_words(
+    "user|owner|creator|author|actor|by|trigger(?! name| id)|host|node|cluster|queue|agent|runner|executor|server|pool"
+    "|region|zone|env|environment|branch|ref|level|priority|mode|policy|reason|event|stage|step|tenant|account"
 )
 _LOG_LEVELS = ("level", "levelname", "levelno")
-# These describe who or what started a run, or where it ran. Several jobs share them.
-_CONTEXT = re.compile("trigger|invoked|user|owner|creat|actor|author|host|node|worker|cluster|queue|database|parent")
-_OTHER_RUN = re.compile("prior|prev|(?<![a-z])last|upstream")
-_SORT = re.compile("(kind|class|type|handler|worker|command|action|operation|method|procedure|routine|name|title)$")
-# These vary among the runs of one job.
-_CIRCUMSTANCE = re.compile(
-    "level|priority|severity|mode$|env|region|zone|pool|partition|branch|ref$|version|day$|date|shard|tenant|customer"
-    "|account|agent|runner|executor|server|machine|instance|reason|cause|origin|source|event|message|msg|stage|step"
-    "|(run|launch|start|invocation|execution)type|by$|policy|error|fail|secret|token|password|key|email"
-)
-_WORD = re.compile(r"[^\W\d]{2}")
-_NOTHING = ("0", "-1", "-")
+PRIVATE = re.compile("secret|token(?!s)|password|passwd|credential|auth|key(?!s)|email")
+_CONSTANT = 2.25  # the score of a job's name that never changes
 
 
-def _rank(column: Column) -> tuple[int, int] | None:
-    """Rank a column as the recurring job's name, lowest first, or return None if it is no candidate.
+def _words(column: Column) -> str:
+    """The words of a column's name, with those of its object if the name is as general as in `job.name`."""
+    return " ".join(column.steps[-2 if column.name in ("name", "id", "type", "key", "slug") else -1 :])
 
-    Names come before IDs, and a nested `name` of an unknown object comes last.
-    """
-    whole = re.sub(r"[^a-z]", "", column.path.lower())
-    if _CONTEXT.search(whole):
-        return None
-    if match := _SUBJECT.search(whole):
-        return {"name": 0, "": 3}.get(match[2], 4), _KINDS.index(match[1])
-    if column.name in ("name", "runname"):
-        return (1 if whole.removeprefix("after").removeprefix("data") == column.name else 5), 0
-    return None
+
+def _rank(column: Column) -> float:
+    """Score a name that suggests the recurring job, or return 0. Names come before IDs."""
+    words = _words(column)
+    if _CIRCUMSTANCE.search(words) or is_of_other_run(column) or "worker" in words.split():
+        return 0
+    if match := _SUBJECT.search(words):
+        return {"name": 9, None: 8}.get(match[2], 7.5) - _KINDS.index(match[1]) / 100
+    return 8.5 if words.removeprefix("after ").removeprefix("data ") in ("name", "run name") else 0
 
 
 def is_subject(column: Column) -> bool:
     """Whether the column's name suggests a job, a pipeline or the like."""
-    return _rank(column) is not None
-
-
-def _ranked(columns: Sequence[Column]) -> list[tuple[int, Column]]:
-    ranks = [(rank, at) for at, column in enumerate(columns) if (rank := _rank(column))]
-    ranked = [(rank[0], columns[at]) for rank, at in sorted(ranks)]
-    if any(column.name in _LOG_LEVELS for column in columns):
-        ranked.sort(key=lambda pair: pair[1].path == "name")  # In a log, that is the name of the logger.
-    return ranked
+    return bool(_rank(column)) or (column.name == "name" and not _CIRCUMSTANCE.search(_words(column)))
 
 
 def name_column(columns: Sequence[Column]) -> Column | None:
     """The column with the run's name."""
-    return next((one for rank, one in _ranked(columns) if rank != 4 and not all(map(str.isdigit, one.texts))), None)
+    named = [one for one in columns if _rank(one) > 7.5 and not all(map(str.isdigit, one.texts))]
+    return max(named, key=lambda one: _rank(one) - _is_logger(one, columns), default=None)
 
 
-def series_columns(columns: Sequence[Column], ids: Sequence[Column]) -> list[Column]:
-    """Return the columns whose values stay the same within a run and repeat across runs. `ids` identify a run.
-
-    A column with several values comes before a constant, which must also be named like a job.
-    """
-    rows = {row: tuple(column.text(row) for column in ids) for row in ids[-1].values}
-    runs = len(set(rows.values()))
-
-    def recurs(column: Column) -> bool:
-        pairs = {
-            (rows[row], column.text(row)) for row in column.values if row in rows and not is_null(column.text(row))
-        }
-        named = len({run for run, _ in pairs})
-        return 2 * named > runs and len(pairs) <= 1.1 * named and (len(column.texts) < named or runs < 5)
-
-    if parts := [one for one in ids if len(ids) > 1 and is_subject(one) and recurs(one)]:
-        return parts
-    own = [one for one in columns if not _OTHER_RUN.search(one.path.lower())]
-    named = [*(column for _, column in _ranked(own)), *(one for one in own if _OTHER_SUBJECT.fullmatch(one.name))]
-    named = [one for one in named if recurs(one)]
-    unnamed = [one for one in own if 1 < len(one.texts) <= 0.6 * runs and _may_name_jobs(one) and recurs(one)]
-    unnamed.sort(key=lambda one: (not _SORT.search(one.name), one.path.count("."), -len(one.texts)))
-    varied = [one for one in named if len(one.texts) > 1 and (len(one.texts) < runs or one is named[0])]
-    constants = [one for one in named if set(one.texts).isdisjoint(_NOTHING)]
-    if any(one.name.endswith("name") for one in constants):  # One job can have several types of runs.
-        unnamed = [one for one in unnamed if not one.name.endswith("type") or one.name.startswith(_KINDS)]
-    return [*varied, *unnamed, *constants][:1]
+def recurs(column: Column, runs: Mapping[int, object]) -> bool:
+    """Whether most runs have one value each, and some share it. `runs` identifies the run of each sample."""
+    count = len(set(runs.values()))
+    pairs = {(runs[row], column.text(row)) for row in column.values if row in runs}
+    named = len({run for run, _ in pairs})
+    return 2 * named > count and len(pairs) <= 1.1 * named and (len(column.texts) < named or count < 5)
 
 
-def _may_name_jobs(column: Column) -> bool:
-    """Whether a column's values could be the names of jobs, although its own name does not say so."""
-    whole = re.sub(r"[^a-z]", "", column.path.lower())
-    is_class = column.name == "worker" and not any(letter.isdigit() for text in column.texts for letter in text)
-    if (_CONTEXT.search(whole) and not is_class) or _CIRCUMSTANCE.search(whole) or ERROR.search(whole):
-        return False
-    is_result = column.name.endswith(STATUS_NAMES) or has_results(column) or truths_of(column)
-    return not is_result and all(len(text) <= 200 and _WORD.search(text) for text in column.texts)
+def series_scores(columns: Sequence[Column], runs: Mapping[int, object]) -> dict[Column, float]:
+    """Score each column that the samples allow as the series. One with several values comes before a constant."""
+    count = len(set(runs.values()))
+    scores = {one: score - 7 * _is_logger(one, columns) for one in columns if (score := _score(one, count))}
+    return {one: score - len(one.steps) / 1_000 for one, score in scores.items() if recurs(one, runs)}
+
+
+def _is_logger(column: Column, columns: Sequence[Column]) -> bool:
+    return column.path == "name" and len(columns) > 1 and any(one.name in _LOG_LEVELS for one in columns)
+
+
+def _score(column: Column, runs: int) -> float:
+    words = _words(column)
+    is_work = bool(_WORK.search(words)) and not is_of_other_run(column)
+    rank = _rank(column) or is_work * (7 if words.endswith("name") else 6.5)
+    is_doubtful = bool(_CIRCUMSTANCE.search(words)) or is_of_other_run(column)
+    if len(column.texts) == 1:
+        is_named = rank or (words.endswith(" name") and not is_doubtful)
+        return 0 if column.texts[0] in ("0", "-1") or not is_named else _CONSTANT + rank / 100 if rank else 1.1
+    if rank:
+        return rank if len(column.texts) < runs else rank / 3
+    is_result = any(word in STATUS_NAMES for step in column.steps for word in step.split()) or has_results(column)
+    if is_result or truths_of(column) or ERROR.search(column.name) or PRIVATE.search(column.name):
+        return 0
+    # Numbers, hashes and numbered machines differ only in their digits.
+    is_numbered = len({re.sub(r"[a-f]*[0-9][0-9a-f]*", "", text[:200]) for text in column.texts}) == 1
+    if len(column.texts) > 0.6 * runs or (is_numbered and (is_doubtful or not words.endswith(" id"))):
+        return 0
+    if is_doubtful:
+        return 0.25
+    return 3.5 if _SORT.search(words) else 1.1 if words.endswith(("type", " id")) else 3

@@ -5,15 +5,13 @@ other. The result of a status such as `done` comes from a field such as `result`
 field that shows a failure, from an exit code or a success flag, or from an error field, in that order.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from typing import NamedTuple
 
 from finality.core.event import ENDED
 from finality.sources.declared.csv_tables import plain_name
-from finality.sources.suggesting.columns import Column, is_null, quoted
+from finality.sources.suggesting.columns import Column, quoted
 
 _WORDS = {
     "PENDING": "pending queued waiting created scheduled submitted accepted new enqueued received runnable",
@@ -31,13 +29,13 @@ _DOUBTFUL = ("done", "complete", "completed", "finished", "stopped", "terminated
 _STATES = ("status", "state", "phase")
 _RESULTS = ("result", "outcome", "conclusion", "resultstate", "resultstatus", "finalstatus", "finalstate")
 STATUS_NAMES = (*_STATES, *_RESULTS)
-_NO_RESULT = ("", "none", "null", "undefined", "unknown")
+_NO_RESULT = ("", "none", "undefined", "unknown")
 _UNDER_WAY = ("PENDING", "RUNNING")
 _OTHER_RUN = re.compile("(?<![a-z])(last|prev|parent|upstream|expected)")
 _OWN_STEP = re.compile("status|state|result|outcome|conditions")
 ERROR = re.compile("(error|exception|failure)(result|info|details?)?(message|msg|text|reason|type)?$")
 POLICY = re.compile("((?<![a-zA-Z])on|On)_?(?i:error|failure|exception)")  # Such a field is a setting.
-NO_ERROR = ("none", "-", "n/a", "false")
+NO_ERROR = ("none", "-", "false")
 _PREFIX = re.compile("job|task|run|build|workflow|pipeline|execution|condition|status|state")
 _MAX_WORDS = 100
 _MAX_NAMED = 4
@@ -70,30 +68,24 @@ class Status(NamedTuple):
 
     def is_blank(self, row: int) -> bool:
         """Whether a sample has no status."""
-        return all(is_null(column.text(row)) for column in self.columns)
+        return not any(row in column.values for column in self.columns)
+
+    def word(self, row: int) -> str:
+        """A sample's status as the mapping reads it."""
+        return "/".join(column.text(row) for column in (*self.columns, self.proof) if column)
 
     def with_endings(self, ended: set[int]) -> Status:
         """If samples show endings, propose FAILED for an unknown status whose samples all ended, and else RUNNING."""
         rows: defaultdict[str, set[int]] = defaultdict(set)
         for row in self.phases:
             if not self.is_blank(row):
-                rows["/".join(column.text(row) for column in self.columns)].add(row)
+                rows[self.word(row)].add(row)
         proposals = {
             f"    {_undecided(text)}": f"    {_undecided(text, 'FAILED' if own <= ended else 'RUNNING')}"
             for text, own in rows.items()
             if ended
         }
         return self._replace(lines=[proposals.get(line, line) for line in self.lines])
-
-    def open_without_status(self) -> list[str]:
-        """Return the status mapping's YAML lines, changed so that a record without a status counts as RUNNING."""
-        if "  map:" not in self.lines:
-            return self.lines
-        rows = {row for column in self.columns for row in column.values if self.is_blank(row)}
-        blanks = sorted({"/".join(column.text(row) for column in self.columns) for row in rows})
-        undecided = [f"    {_entry(text, '')}" for text in blanks]
-        lines = [line for line in self.lines if line not in undecided]
-        return [*lines, *(f"    {quoted(text)}: RUNNING" for text in blanks), "  default: RUNNING"]
 
 
 def keyword_of(text: str) -> str:
@@ -129,7 +121,10 @@ def find_status(columns: list[Column], count: int) -> Status | None:
         return _by_exit_code(columns)
     near = [one for one in ranked if distance(one) <= distance(ranked[0]) and any(map(keyword_of, one.texts))]
     results = sorted(filter(has_results, columns), key=lambda one: (not _is_named_result(one), distance(one)))
-    state = next((one for one in near if not _is_named_result(one)), ranked[0]) if results else ranked[0]
+    # Of a `state` that only says `finished` and a `status` that says `failed`, the second is the result.
+    progress = [one for one in near if one.name in _STATES and any(map(_only_ends, map(keyword_of, one.texts)))]
+    states = [*(one for one in progress if one not in results), *(one for one in near if not _is_named_result(one))]
+    state = next(iter(states), ranked[0]) if results else ranked[0]
     results = [one for one in results if one is not state]
     result = _result_of(state, results, count)
     status = _status_of((state, result) if result else (state,), columns, count)
@@ -145,7 +140,7 @@ def find_status(columns: list[Column], count: int) -> Status | None:
 
 def has_results(column: Column) -> bool:
     """Whether a column's values look like the results of runs."""
-    texts = [text for text in column.texts if not is_null(text) and text.lower() not in _NO_RESULT]
+    texts = [text for text in column.texts if text.lower() not in _NO_RESULT]
     words = [word for word in map(keyword_of, texts) if word]
     has_result = any(_PHASES[word] in ENDED and not _only_ends(word) for word in words)
     return bool(words) if column.name in _RESULTS else has_result and 2 * len(words) >= len(texts)
@@ -167,7 +162,8 @@ def _result_of(state: Column, candidates: list[Column], count: int) -> Column | 
     """
     ended = [row for row in range(count) if keyword_of(state.text(row)) in _DOUBTFUL]
     own = [one for one in candidates if is_of_other_run(one) <= is_of_other_run(state)]
-    for column in filter(_is_named_result, own):
+    siblings = [one for one in own if ended and one.name in _STATES and distance(one) == distance(state)]
+    for column in (*filter(_is_named_result, own), *siblings):
         if ended or distance(column) <= distance(state) + 1:
             return column
     running = [row for row in range(count) if phase_of(keyword_of(state.text(row))) in _UNDER_WAY]
@@ -206,7 +202,7 @@ def _status_of(chosen: tuple[Column, ...], columns: list[Column], count: int) ->
 def _joint_word(state: str, result: str) -> str:
     """Return the keyword that decides for a state and a result. A success cannot overrule an open or failed state."""
     state_word = keyword_of(state)
-    if is_null(result) or result.lower() in _NO_RESULT:
+    if result.lower() in _NO_RESULT:
         return "" if state_word in _DOUBTFUL else state_word
     is_overruled = _PHASES.get(keyword_of(result)) == "SUCCEEDED" and phase_of(state_word) in (*_UNDER_WAY, "FAILED")
     return state_word if is_overruled else keyword_of(result)
@@ -235,7 +231,7 @@ def _proof_of_success(columns: list[Column], ended: list[int]) -> _Proof | None:
     for column in columns:
         is_text = not any(text.isdigit() for text in column.texts)
         if is_text and ERROR.search(plain_name(column.path)) and not (POLICY.search(column.path) or truths_of(column)):
-            successes = ["", *(text for text in column.texts if text.lower() in NO_ERROR or is_null(text))]
+            successes = ["", *(text for text in column.texts if text.lower() in NO_ERROR)]
             if {column.text(row) in successes for row in ended} == {True, False}:
                 return _Proof(column, successes)
     return None
@@ -287,20 +283,19 @@ def _by_exit_code(columns: list[Column]) -> Status | None:
 
 def truths_of(column: Column) -> tuple[str, str] | None:
     """Return a boolean column's words for true and false in lower case, or None for any other column."""
-    texts = {text.lower() for text in column.texts if not is_null(text)}
+    texts = {text.lower() for text in column.texts}
     return next((pair for pair in _TRUTHS if texts <= set(pair)), None)
 
 
 def _by_flag(column: Column) -> Status | None:
     """The status for a boolean column such as `success` or `is_failed`, in the spelling of the samples."""
     flag = _FLAG.fullmatch(column.name)
-    texts = [text for text in column.texts if not is_null(text)]
     pair = truths_of(column)
     if flag is None or pair is None:
         return None
-    spell = str.upper if texts[0].isupper() else str.title if texts[0].istitle() else str.lower
+    spell = str.upper if column.texts[0].isupper() else str.title if column.texts[0].istitle() else str.lower
     success = pair[0] if flag[1] else pair[1]
-    table = {text: "SUCCEEDED" if text.lower() == success else "FAILED" for text in (*map(spell, pair), *texts)}
+    table = {text: "SUCCEEDED" if text.lower() == success else "FAILED" for text in (*map(spell, pair), *column.texts)}
     entries = ", ".join(f'"{text}": {phase}' for text, phase in table.items())
     doubt = "" if flag[1] else f"  # CHECK: does {spell(success)} also stand for a run that has not ended?"
     phases = {row: table.get(column.text(row), "") for row in column.values}

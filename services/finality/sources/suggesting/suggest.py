@@ -1,10 +1,9 @@
 """Writes a Source document for sample records. Every guess that could be wrong gets a `CHECK` comment."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from itertools import islice
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -17,8 +16,7 @@ from finality.core.event import ENDED, Event, is_time
 from finality.sources.base import Reading
 from finality.sources.declared.csv_tables import Table
 from finality.sources.declared.decoded_to_json import as_json
-from finality.sources.declared.document import load_source_documents
-from finality.sources.declared.mapping import Declared, compile_source, read_export, unframed
+from finality.sources.declared.mapping import read_export, unframed
 from finality.sources.declared.paths import MEMBER_NAME
 from finality.sources.declared.presets import preset_text
 from finality.sources.declared.schema import Csv, Spec
@@ -29,8 +27,7 @@ from finality.sources.suggesting.columns import columns_of, keyed_in, lists_in, 
 from finality.sources.suggesting.guess_fields import Guess
 from finality.sources.suggesting.id_uniqueness import RunIdentity
 from finality.sources.suggesting.matching_preset import preset_for
-from finality.sources.suggesting.status_table import status_table
-from finality.sources.suggesting.trial_run import trial_warnings
+from finality.sources.suggesting.trial_run import results_of, status_table, trial_warnings
 
 MAX_SAMPLES = 1_000
 _MAX_BYTES = 16 << 20
@@ -85,11 +82,7 @@ class NoSuggestion(UsageError):
     """The samples do not look like job events."""
 
 
-class _Draft(NamedTuple):
-    """The YAML lines of a spec, and the comments that show its statuses."""
-
-    lines: list[str]
-    table: list[str]
+type _Draft = tuple[list[str], list[str]]  # the YAML lines of a spec, and the comments that show its statuses
 
 
 def suggest_source(
@@ -116,18 +109,12 @@ def suggest_source(
     if preset := preset_for(samples):
         text = re.sub(r"(?m)^metadata: .*$", lambda _: identity, preset_text(preset))
         text = re.sub(r"(?m)^  topics: .*$", lambda _: "\n".join(f"  {line}" for line in reading), text)
-        table = status_table(compile_source(load_source_documents(text, "the suggested document")[0]), samples)
-        text = "\n".join([f"# The samples match the preset {preset}.", *table, text])
+        text = "\n".join([f"# The samples match the preset {preset}.", *status_table(text, samples), text])
     else:
-        builtin = _builtin_for(samples)
-        if builtin:
-            draft = _Draft(builtin, status_table(_compiled(builtin, tenant), samples))
-        else:
-            draft = _inferred(samples, record_format == "csv")
-        head = ["# Inferred from samples. Review the lines marked CHECK.", *draft.table]
-        head += ["apiVersion: finality.dev/v1alpha1", "kind: Source", identity, "spec:"]
-        text = "\n".join([*head, *(f"  {line}" for line in (*reading, *draft.lines)), ""])
-    warnings = trial_warnings(compile_source(load_source_documents(text, "the suggested document")[0]), samples)
+        lines, table = _builtin_for(samples, identity) or _inferred(samples, record_format == "csv")
+        head = ["# Inferred from samples. Review the lines marked CHECK.", *table]
+        text = "\n".join([*head, _document([*reading, *lines], identity)])
+    warnings = trial_warnings(text, samples)
     return text.replace("\napiVersion:", "\n".join(["", *warnings, "apiVersion:"]), 1)
 
 
@@ -142,16 +129,15 @@ def _objects(records: Iterable[object]) -> list[dict[str, Any]]:
     return found[:MAX_SAMPLES]
 
 
-def _builtin_for(samples: list[dict[str, Any]]) -> list[str]:
+def _builtin_for(samples: list[dict[str, Any]], identity: str) -> _Draft | None:
     sources = build().values()
     known = Counter[str]()
     for sample in samples:
-        try:
-            source = detect(orjson.dumps(sample), (), sources)
-        except orjson.JSONEncodeError:
-            continue
-        known.update([source.name] if source else [])
-    return [f"builtin: {name}" for name, count in known.most_common(1) if count * 2 > len(samples)]
+        with suppress(orjson.JSONEncodeError):
+            if source := detect(orjson.dumps(sample), (), sources):
+                known[source.name] += 1
+    lines = [f"builtin: {name}" for name, count in known.items() if count * 2 > len(samples)]
+    return (lines, status_table(_document(lines, identity), samples)) if lines else None
 
 
 def _inferred(samples: list[dict[str, Any]], is_csv: bool) -> _Draft:
@@ -190,29 +176,21 @@ def _draft(envelope: list[str], guess: Guess, samples: Sequence[dict[str, Any]],
     """Complete the lines that lead to the samples with those of the fields."""
     best = _best_id(guess, samples, is_csv)
     chosen = guess.with_id(best.paths)
-    source = _compiled(chosen.status_lines())  # An ambiguous time cannot reject a sample here.
-    table = status_table(source, samples, bool(guess.status and guess.status.has_unread_failure))
-    return _Draft(envelope + chosen.lines(is_csv, best.merged), table)
+    document = _document(chosen.status_lines())  # An ambiguous time cannot reject a sample here.
+    table = status_table(document, samples, bool(guess.status and guess.status.has_unread_failure))
+    return envelope + chosen.lines(is_csv, best.merged), table
 
 
 def _are_ids(members: list[dict[str, Any]], samples: list[dict[str, Any]]) -> bool:
-    """Whether an object's keys look like run IDs.
-
-    Keys that every record repeats, such as `old` and `new`, are fields.
-    """
+    """Whether an object's keys look like run IDs. Those that all records repeat, like `old` and `new`, are fields."""
     names = {member[MEMBER_NAME] for member in members}
-    return (
-        len(names) * len(samples) > len(members)
-        or any(char.isdigit() for name in names for char in name)
-        or len(names) > 2
-    )
+    has_digits = any(char.isdigit() for name in names for char in name)
+    return len(names) * len(samples) > len(members) or has_digits or len(names) > 2
 
 
-def _compiled(lines: list[str], tenant: str = "default") -> Declared:
-    identity = f"metadata: {{name: draft, tenant: {quoted(tenant)}}}"
+def _document(lines: list[str], identity: str = "metadata: {name: draft}") -> str:
     head = ["apiVersion: finality.dev/v1alpha1", "kind: Source", identity, "spec:"]
-    text = "\n".join([*head, *(f"  {line}" for line in lines), ""])
-    return compile_source(load_source_documents(text, "the suggested document")[0])
+    return "\n".join([*head, *(f"  {line}" for line in lines), ""])
 
 
 class _Trial(NamedTuple):
@@ -229,20 +207,17 @@ def _best_id(guess: Guess, samples: Sequence[dict[str, Any]], is_csv: bool) -> _
     assert first_id is not None
 
     def tried(paths: tuple[str, ...]) -> _Trial:
-        source = _compiled(guess.with_id(paths).lines(is_csv))
         identity = RunIdentity()
-        splits = _SplitRuns()
+        groups = defaultdict[str, list[tuple[Event, bool]]](list)
         rejected = 0
-        for row, sample in enumerate(samples):
-            try:
-                for event in source.map_decoded(sample, (), None, -1).events:
-                    phase = "SUCCEEDED" if guess.has_unread_ending(row, event.phase) else event.phase
-                    assumed = replace(event, phase=phase, series=guess.subject_of(row))
-                    identity.take(assumed)
-                    splits.take(first_id.text(row), assumed, row in guess.ended)
-            except Rejected:
-                rejected += 1
-        return _Trial(paths, len(identity.merged()), identity.jobs, splits.count(), rejected)
+        for row, (mapped, code) in enumerate(results_of(_document(guess.with_id(paths).lines(is_csv)), samples)):
+            rejected += bool(code)
+            for event in mapped.events:
+                phase = "SUCCEEDED" if guess.has_unread_ending(row, event.phase) else event.phase
+                assumed = replace(event, phase=phase, series=guess.subject_of(row))
+                identity.take(assumed)
+                groups[first_id.text(row)].append((assumed, row in guess.ended))
+        return _Trial(paths, len(identity.merged()), identity.jobs, sum(map(_split, groups.values())), rejected)
 
     best = first = tried((first_id.path,))
 
@@ -270,34 +245,15 @@ def _best_id(guess: Guess, samples: Sequence[dict[str, Any]], is_csv: bool) -> _
     return best
 
 
-class _SplitRuns:
-    """Tells whether a finer ID splits the records of one run into several jobs."""
+def _split(group: list[tuple[Event, bool]]) -> int:
+    """Count the jobs that stay open although their run may have ended under another of the finer IDs.
 
-    def __init__(self) -> None:
-        self._ended: set[str] = set()
-        self._endings: defaultdict[str, list[Event]] = defaultdict(list)
-        self._open: list[tuple[str, Event, bool]] = []
-
-    def take(self, group: str, event: Event, has_end_time: bool) -> None:
-        """Record an event. `group` is the coarser ID, and `has_end_time` describes the event's record."""
-        if event.phase in ENDED:
-            self._ended.add(event.job)
-            self._endings[group].append(event)
-        else:
-            self._open.append((group, event, has_end_time))
-
-    def count(self) -> int:
-        """Count the jobs that stay open although their run may have ended under another ID.
-
-        A run that is really still open does not count.
-        """
-        split = {
-            event.job
-            for group, event, has_end_time in self._open
-            if event.job not in self._ended
-            and any(has_end_time or _may_end(ending, event) for ending in self._endings[group])
-        }
-        return len(split)
+    `group` has the events of one coarser ID, each with whether its record has an end time.
+    """
+    endings = [event for event, _ in group if event.phase in ENDED]
+    opened = [(event, has_end_time) for event, has_end_time in group if event.phase not in ENDED]
+    split = {event.job for event, has_end in opened if any(has_end or _may_end(one, event) for one in endings)}
+    return len(split - {event.job for event in endings})
 
 
 def _may_end(ending: Event, opened: Event) -> bool:

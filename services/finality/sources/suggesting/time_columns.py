@@ -1,16 +1,14 @@
 """Finds the timestamp columns and their formats."""
 
-from __future__ import annotations
-
 import re
-from functools import cache
-from typing import NamedTuple
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
 
 from finality.core.errors import Rejected
-from finality.sources.declared.csv_tables import plain_name
 from finality.sources.declared.schema import Take
 from finality.sources.declared.times import time_reader
-from finality.sources.suggesting.columns import Column, quoted
+from finality.sources.suggesting.columns import Column, quoted, whole_words
 
 _DATES = ("%Y-%m-%d", "%Y/%m/%d", "%d.%m.%Y", "%d/%m/%Y", "%m/%d/%Y", "%d-%m-%Y", "%m-%d-%Y", "%d/%m/%y", "%m/%d/%y")
 _NAMED_DATES = ("%d.%m.%y", "%d %b %Y", "%d-%b-%Y", "%d-%b-%y", "%b %d, %Y", "%b %d %Y", "%a, %d %b %Y")
@@ -18,54 +16,77 @@ _CLOCKS = ("%H:%M:%S", "%H:%M:%S.%f", "%H:%M:%S,%f", "%H:%M", "%I:%M:%S %p", "%I
 _TIMES = (*(gap + clock + zone for gap in (" ", ", ") for clock in _CLOCKS for zone in ("", " %z")), "")
 _COMPACT = ("%Y%m%d%H%M%S", "%Y%m%dT%H%M%S%z", "%Y%m%dT%H%M%S", "%Y%m%d %H:%M:%S", "%Y%m%d_%H%M%S", "%Y%m%d-%H%M%S")
 _PATTERNS = (*(date + time for date in (*_DATES, *_NAMED_DATES) for time in _TIMES), *_COMPACT)
-ROLES = {  # the names that suggest each field
-    "scheduledAt": "schedul|planned|nominal|^(req|requested|should|desired)start|^runafter$|^due(at|time)?$",
-    "startedAt": "start|began|begin",
-    "endedAt": "^end|end(ed)?(at|on|time|date|ts|ms)?$|finish|stop|complet",
-    "createdAt": "creat|insert|submit|(?<!de)queue",
+# Every time in a format has these characters. Checking them first saves compiling most formats.
+_SIGNS = {pattern: set(re.sub("%.", "", pattern)) for pattern in _PATTERNS}
+_ROLES = {  # the words that suggest each field
+    "scheduledAt": whole_words("sched(ule[dr]?)?|planned|nominal|due|(req|requested|should|desired) start|run after"),
+    "startedAt": whole_words("start(ed|ing|s|ts)?|beg[aiu]n(ning)?"),
+    "endedAt": whole_words("end(ed|ing|s|ts)?|finish(ed)?|stop(ped)?|complet(ed?|ion)"),
+    "createdAt": whole_words("creat(ed?|ion)|insert(ed|ion)?|submi(t|tted|ssion)|(en)?queue?d?"),
 }
-_TIME_NAME = re.compile("|".join((*ROLES.values(), "time|date|when|occurred|updat|epoch|^t$|ts(ms|us|ns)?$|at$|edon$")))
-# In an object such as `{"ended": {"unixtime": 1778277900}}`, these names say only how a time is written.
-_FORM = re.compile("(unix|epoch|utc|iso|local)?(date)?(time)?(stamp)?(s|seconds|ms|millis)?|value|at|ts|numberlong")
+# These words say only that a value is a time, and how it is written.
+_FORM = whole_words(
+    "at|on|when|t|ts|dt|dttm|tm|date|time|stamp|timestamp|unix|epoch|utc|gmt|iso|local|s|sec|seconds|[mun]s|millis"
+    "|value|number long|in|of|event|occurred"
+)
+_OF_THE_RUN = whole_words("run|job|task|build|execution|exec|actual|real")
+_BOOKKEEPING = whole_words(r"(updat|modif|chang|touch|sync|ingest|receiv|record)\w*|heartbeat|seen|logged")
+_TIME_NAME = whole_words(r"at|when|t|ts|dt|dttm|date|time|timestamp|epoch|update|\w+ed")
 _DATE_LIKE = re.compile(r".*[0-9].*[-/.: ].*[0-9]Z?|(?:19|20)[0-9]{6}T?[0-9]{6}Z?")
 
 
-class Clock(NamedTuple):
+@dataclass(frozen=True, eq=False)
+class Clock:
     """A timestamp column. `formats` lists those that fit all samples: "" is the default, and several mean ambiguity."""
 
     column: Column
     formats: tuple[str, ...]
     needs_zone: bool
 
-    @property
-    def name(self) -> str:
-        """The normalized name from which the column's role is guessed."""
-        return _name_of(self.column)
-
-    def value(self, is_revision: bool = False) -> str:
-        """Return the YAML value for the Source document, with a comment if the format is ambiguous."""
-        path = quoted(self.column.path)
-        if len(self.formats) > 1:
-            return self.with_choices(path)
-        if self.formats[0] or is_revision:
-            return f"{{from: {path}, format: {quoted(self.formats[0] or 'auto')}}}"
-        return path
-
-    def with_choices(self, source: str) -> str:
-        """Return `source`, a path or a list of paths, followed by a comment that lists the possible formats."""
-        choices = " or ".join(f'{{from: {source}, format: "{one}"}}' for one in self.formats)
-        return f"{source}  # CHECK: day and month are ambiguous, so records are rejected until you write {choices}."
-
+    @cached_property
     def times(self) -> dict[int, int]:
-        """Return each sample's time in nanoseconds, keyed by sample index, for ordering the samples."""
+        """Each sample's time in nanoseconds, by sample index, for ordering the samples."""
         read = time_reader(Take(format=self.formats[0]), "at", "UTC")
-        return {row: int(read(value, [])[0] or 0) for row, value in self.column.values.items()}
+        return {row: int(time) for row, value in self.column.values.items() if (time := read(value, [])[0])}
+
+    @cached_property
+    def steps(self) -> list[str]:
+        """The steps of the path, without those at the end that only give the form, as in `ended.unixtime`."""
+        steps = self.column.steps
+        while len(steps) > 1 and not _FORM.sub("", steps[-1]).strip():
+            steps = steps[:-1]
+        return steps if _role_of(steps[-1]) != "at" else self.column.steps
+
+    @cached_property
+    def role(self) -> str:
+        """The field that the name suggests."""
+        return _role_of(self.steps[-1])
+
+    @cached_property
+    def qualifier(self) -> str:
+        """The words of the name beyond its role, such as `window` in `window_start`."""
+        rest = _ROLES.get(self.role, _FORM).sub("", self.steps[-1])
+        return " ".join(_OF_THE_RUN.sub("", _FORM.sub("", rest)).split())
+
+    @property
+    def is_of_record(self) -> bool:
+        """Whether the name suggests the time of the record, and not that of a step of the run."""
+        return bool(_BOOKKEEPING.search(self.steps[-1])) or not _FORM.sub("", self.steps[-1]).strip()
+
+    def value(self, chain: Sequence[Clock] = (), doubt: str = "", default_format: str = "") -> str:
+        """Return the YAML value that reads the column, or the first time of a `chain`, with a comment on any doubt."""
+        paths = ", ".join(quoted(one.column.path) for one in chain if one.formats == self.formats)
+        source = f"[{paths}]" if paths else quoted(self.column.path)
+        if len(self.formats) > 1:
+            choices = " or ".join(f'{{from: {source}, format: "{one}"}}' for one in self.formats)
+            return f"{source}  # CHECK: day and month are ambiguous, so records are rejected until you write {choices}."
+        if pattern := self.formats[0] or default_format:
+            source = f"{{from: {source}, format: {quoted(pattern)}}}"
+        return f"{source}  # CHECK: {doubt}" if doubt else source
 
 
-def _name_of(column: Column) -> str:
-    steps = [plain_name(step) for step in re.findall(r'[^.\[\]"]+', column.path)]
-    own = next((step for step in reversed(steps) if not _FORM.fullmatch(step)), "")
-    return own if _FORM.fullmatch(column.name) and _TIME_NAME.search(own) and own != "backend" else column.name
+def _role_of(words: str) -> str:
+    return next((role for role, pattern in _ROLES.items() if pattern.search(words)), "at")
 
 
 def _fit(column: Column, pattern: str) -> tuple[bool, bool]:
@@ -79,23 +100,17 @@ def _fit(column: Column, pattern: str) -> tuple[bool, bool]:
     return any(stamps) or bool(unknown), bool(unknown)
 
 
-@cache
-def _signs(pattern: str) -> frozenset[str]:
-    """The characters that every time in a format has. Checking them first saves compiling most formats."""
-    return frozenset(re.sub("%.", "", pattern))
-
-
 def _clock(column: Column) -> Clock | None:
     is_text = any(
         _DATE_LIKE.fullmatch(text[:40]) and not text.replace(".", "", 1)[:11].isdigit() for text in column.texts
     )
-    if not is_text and not _TIME_NAME.search(_name_of(column)):
+    if not is_text and not any(_TIME_NAME.search(step) or _role_of(step) != "at" for step in column.steps[-2:]):
         return None
     fits, needs_zone = _fit(column, "")
     if fits:
         return Clock(column, ("",), needs_zone)
     sample = max(column.texts, key=len)[:100]
-    likely = [pattern for pattern in _PATTERNS if _signs(pattern) <= {*sample, " "}]
+    likely = [pattern for pattern, signs in _SIGNS.items() if signs <= {*sample, " "}]
     found = {pattern: zone for pattern in likely for fits, zone in (_fit(column, pattern),) if fits}
     return Clock(column, tuple(found), any(found.values())) if found else None
 
@@ -105,6 +120,6 @@ def find_clocks(columns: list[Column]) -> list[Clock]:
     clocks = [clock for column in columns if (clock := _clock(column))]
     certain = {clock.formats[0] for clock in clocks if len(clock.formats) == 1}
     return [
-        clock._replace(formats=tuple(one for one in clock.formats if one in certain) or clock.formats)
+        replace(clock, formats=tuple(one for one in clock.formats if one in certain) or clock.formats)
         for clock in clocks
     ]
