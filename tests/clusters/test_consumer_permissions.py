@@ -21,7 +21,7 @@ pytestmark = pytest.mark.release
 JOBS = [f"acme/canonical/prod/nightly/{number}" for number in range(12)]
 
 
-def test_consumers_need_only_read_and_a_group_without_permission_stops_nothing_else(secured, sites):
+def test_consumers_need_only_read_and_a_group_without_permission_stops_nothing_else(secured, sites, caplog):
     here = sites(sources=("canonical",))
     group = f"billing-{here.namespace}"
     outputs = f'\n[outputs]\nsync_groups = ["{group}"]\n'
@@ -49,8 +49,16 @@ def test_consumers_need_only_read_and_a_group_without_permission_stops_nothing_e
     assert "finality setup apply --acls" in alert
     for job in JOBS:
         primary.send(job, "FAILED")
-    with closing(TableConsumer(logins("a"), namespace=here.namespace, read_at="standby-only")) as consumer:
+    watched = f"watched-{here.namespace}"
+    add_missing(here.site.kafka, [Grant("User:a", Right("group", watched, False, "READ"))])
+    options = {"namespace": here.namespace, "read_at": "standby-only", "group": watched}
+    with (
+        closing(TableConsumer(logins("a"), **options)) as consumer,
+        closing(GroupOffsets(here.site.kafka, watched)) as committed,
+    ):
         until(lambda: consumer.jobs() == sorted(JOBS), lambda: f"all outcomes: {consumer.jobs()}")
+        until(lambda: committed.read([topic], partitions), "the offsets at the site that permits them")
+        until(lambda: "at dr are not up to date: this user needs READ on the group" in caplog.text, "the warning")
     for refused, text in ((logins("b"), "READ permission"), (logins("a", "wrong"), "authentication failed")):
         with OutcomeConsumer(refused, namespace=here.namespace) as consumer, pytest.raises(UsageError, match=text):
             consumer.poll(60)

@@ -68,7 +68,10 @@ class GroupOffsets:
         except KafkaException as error:
             raise self._failed(error_of(error)) from None
         while not self._answers and monotonic() < deadline_s:
-            consumer.poll(0.01)
+            message = consumer.poll(0.01)
+            problem = message.error() if message is not None else None
+            if problem is not None and problem.code() == KafkaError.GROUP_AUTHORIZATION_FAILED:
+                raise self._failed(problem)  # The commit itself would wait for a coordinator that it cannot look up.
         if not self._answers:
             self.discard()
             raise Retry(f"{self._where} gave no answer for {_TIMEOUT_S:g} s")
