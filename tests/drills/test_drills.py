@@ -17,6 +17,7 @@ from finality.features.drills.topic_dumps import Raw
 from finality.kafka.client.read_to_end import end_offsets
 from finality.kafka.setup.whole_namespace import group_names, remove_namespace, topic_names
 from finality.lab.stack import Stack
+from finality.site.audit.actor import actor
 from support.cases.drill_proof import assert_report_verifies, assert_tampering_is_detected
 from support.cases.drill_stopwatch import timed_failover
 from support.cases.site_case import SiteCase
@@ -58,12 +59,16 @@ def drilled(folder: Path, *words: object) -> tuple[dict[str, Any], Path]:
 
 def test_the_report_agrees_with_a_recovery_time_that_was_measured_from_outside(tmp_path: Path) -> None:
     with timed_failover(tmp_path / ".finality" / "drills" / "runs", partitions=2) as outside:
-        report, folder = drilled(tmp_path, small(IN_CI, tmp_path), "--stack")
+        report, folder = drilled(tmp_path, small(IN_CI, tmp_path), "--stack", "--rate", 150)
     (failover,) = report["takeovers"]
     assert None not in (outside.fault_s, outside.command_s, outside.recovered_s), vars(outside)
     assert failover["recovery_ms"] == pytest.approx(1000 * (outside.recovered_s - outside.fault_s), abs=500)
-    assert failover["certified_ms"] == pytest.approx(1000 * (outside.recovered_s - outside.command_s), abs=500)
+    assert failover["published_ms"] == pytest.approx(1000 * (outside.recovered_s - outside.command_s), abs=500)
     assert failover["command_at"] < failover["epoch_at"]
+    assert failover["certified_ms"] < failover["published_ms"]
+    assert report["scenario"]["rate"] == 150
+    assert len({row["cluster_id"] for row in report["ground"]["clusters"]} - {None}) == 2
+    assert report["ground"]["actor"] == actor()
     found = {row["figure"]: row["found"] for row in report["goals"]}
     assert found["recovery_ms"] == failover["recovery_ms"]
     assert found["stranded"] == failover["missed"] + failover["unread"]
@@ -76,12 +81,19 @@ def test_the_report_agrees_with_a_recovery_time_that_was_measured_from_outside(t
 @pytest.mark.parametrize("name", [name for name in shipped() if name != IN_CI])
 def test_drill_meets_its_goals_and_its_report_verifies_by_public_key(name: str, tmp_path: Path) -> None:
     report, folder = drilled(tmp_path, small(name, tmp_path), "--stack")
+    if name in ("link-lost", "witness-lost"):
+        assert report["takeovers"] == []
+        assert report["pause_ms"] < 15_000  # A site that had lost its backing would pause for more than 20 s.
+    if name in ("site-lost", "site-cut-off"):
+        assert [row["started_by"] for row in report["takeovers"]] == ["standby"]
+        assert "raw/primary/log.g2.ndjson.gz" in report["files"]
     nothing_is_lost_and_the_report_verifies(folder, report, tmp_path)
 
 
 def nothing_is_lost_and_the_report_verifies(folder: Path, report: dict[str, Any], tmp_path: Path) -> None:
     """These checks apply to every shipped scenario."""
     assert None not in [row["recovery_ms"] for row in report["takeovers"]]
+    assert None not in [row["pause_ms"] for row in report["takeovers"] if row["kind"] == "planned"]
     assert (report["lost"], report["equal"]) == (0, True)
     assert report["load"]["records"] > 500
     found = {row["figure"]: row["found"] for row in report["goals"]}

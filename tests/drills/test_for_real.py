@@ -111,8 +111,10 @@ def test_live_switchover_and_back_gives_a_verifiable_report(
         assert row["command_at"] < row["epoch_at"]
         assert row["led_ms"] > row["epoch_at"] - row["command_at"]
         assert row["stranded"] == 0
+        assert row["recovery_ms"] > row["led_ms"]
+        assert row["pause_ms"] > 0
     goals = {row["figure"]: row["met"] for row in report["goals"]}
-    expected = ("missed", "lost", "doubled", "equal", "untouched", "clean", "unready")
+    expected = ("missed", "unexpected_takeovers", "lost", "doubled", "equal", "untouched", "clean", "unready")
     assert goals == dict.fromkeys((*expected, "consumer_missed", "consumer_extra"), True), report
     assert report["wrong"] is None
     assert report["load"]["records"] > 0

@@ -25,7 +25,7 @@ from finality.verify.drill_report.read_report_folder import Folder
 from support.histories.drill_folder import SIGNER, DrillFolder
 
 BEGAN = 1_700_000_000_000  # when simulated brokers begin to tell the time
-TOPICS = ("control", "input", "log", *RAW)
+TOPICS = ("control", "input", "log", "outcomes", *RAW)
 TAKES_OVER_AT = 5.0
 SEED = 1  # has two sites
 
@@ -79,9 +79,12 @@ def test_report_of_a_simulated_failover_has_correct_measurements(
     assert [found[name] for name in ("lost", "doubled", "wrong")] == [0, 0, 0]
     assert found["load"]["records"] == len(work.sends)
     assert found["load"]["jobs"] == len(work.wanted)
-    assert 0 < takeover["led_ms"] < takeover["certified_ms"] == takeover["recovery_ms"]
+    assert 0 < takeover["led_ms"] < takeover["certified_ms"] < takeover["published_ms"] == takeover["recovery_ms"]
+    assert bool(takeover["pause_ms"]) == (kind == "planned")
+    journal = list(Folder(tmp_path).rows("raw/journal.ndjson"))
+    assert figures_of(Raw(tmp_path), journal, None, (BEGAN, found["ended"]))["takeovers"] == [takeover]
     assert (takeover["missed"] == 0) == (kind == "planned")
-    assert found["equal"] == (kind == "planned"), "a fork, and no command says that it was forced"
+    assert found["equal"]
     drill.sign(found)
     assert check_report(tmp_path, SIGNER.key)["ok"]
 
@@ -92,8 +95,6 @@ def test_a_failover_has_no_recovery_time_until_every_partition_has_certified(
     drill = DrillFolder(tmp_path)
     found = report(drill, *played("cut", monkeypatch))
     raw = Raw(tmp_path)
-    control = list(raw.rows("dr", "control.ndjson.gz"))
-    drill.rows("dr/control.ndjson.gz", [[*row[:5], [*row[5], ["fn-forced", ""]]] for row in control])
     log = [(record, decode_log_record(record.value)) for record in raw.records("dr", "log")]
     kept = [record for record, row in log if record.partition or not (isinstance(row, Block) and row.epoch == 2)]
     drill.topic("dr", "log", kept)

@@ -95,7 +95,7 @@ def written(path: Path, site: SimulatedSite, blocks: int) -> tuple[DrillFolder, 
         cuts = [cut(site, place, number, blocks + more if blocks else 0) for number in range(len(topics["log"]))]
         for kind in ("log", "input"):
             drill.topic(name, kind, [record for _, rest in cuts for record in rest[kind]])
-        for topic in filter(topics.__contains__, ("control", *RAW)):
+        for topic in filter(topics.__contains__, ("control", "outcomes", *RAW)):
             records = [record for partition in topics[topic] for record in partition.records]
             rest = [row for row in records if (f"id-{topic}", row.partition, row.offset) not in before]
             drill.topic(name, topic, rest)
@@ -130,7 +130,14 @@ def test_partial_history_gives_the_same_failover_report(played: SimulatedSite, t
     assert (part["equal"], part["lost"], len(part["takeovers"]), part["wrong"]) == (True, 0, 1, None)
     assert part["takeovers"][0]["recovery_ms"] > 0
     assert 0 < part["load"]["records"] < whole["load"]["records"]
-    assert [row["figure"] for row in part["goals"]] == ["lost", "doubled", "equal", "untouched", "clean"]
+    assert [row["figure"] for row in part["goals"]] == [
+        "unexpected_takeovers",
+        "lost",
+        "doubled",
+        "equal",
+        "untouched",
+        "clean",
+    ]
     own = figures_of(Raw(drill.path), journal, None, (journal[0]["at"], journal[-1]["at"]))
     assert {name: own[name] for name in SAME} == {name: part[name] for name in SAME}
 

@@ -21,6 +21,12 @@ from finality.settings import Context
 from finality.verify.drill_report import check_report
 
 OUT = REPORTS
+_MAX_RATE = 50_000
+_UNDERSTATED = {
+    1: "its led_ms and certified_ms omit the command's start-up and checks, its missed omits unread records, and it "
+    "does not show when outcomes were published",
+    2: "its recovery_ms ends with the first certified entries, before outcomes were published",
+}
 app = typer.Typer(no_args_is_help=True, help="Run failover drills and verify their signed reports.")
 
 Out = Annotated[Path, typer.Option("--out", help="Folder for drill reports.")]
@@ -47,13 +53,16 @@ def list_drills(ctx: typer.Context, out: Out = OUT, json: AsJson = False) -> Non
                 datetime.fromtimestamp(row["at"] / 1000, UTC).strftime("%Y-%m-%d %H:%M"),
                 f"{row['scenario']}{' (real)' if row['real'] else ''}",
                 row["verdict"],
-                *("unknown" if row[name] is None else row[name] for name in ("recovery_ms", "stranded")),
+                *("unknown" if row[name] is None else row[name] for name in ("recovery_ms", "pause_ms", "stranded")),
                 ", ".join(row["worse"]),
                 row["report"],
             )
             for row in rows
         ]
-        show_table(("began (UTC)", "scenario", "verdict", "recovery ms", "stranded records", "worse", "report"), table)
+        heads = ("began (UTC)", "scenario", "verdict", "recovery ms", "pause ms", "stranded records", "worse", "report")
+        show_table(heads, table)
+    if any(row["format"] in _UNDERSTATED for row in rows):
+        note("reports of earlier releases do not show when outcomes were published, so their recovery time is unknown")
 
 
 @app.command()
@@ -66,6 +75,9 @@ def run(
     first: Annotated[
         str, typer.Option(help="Site that is active at the start. Default: the first in the configuration.")
     ] = "",
+    rate: Annotated[
+        int | None, typer.Option(min=1, max=_MAX_RATE, help="Events per second. Default: the scenario's rate.")
+    ] = None,
     out: Out = OUT,
     key: Annotated[
         Path | None, typer.Option(help="Private key for signing the report. Default: this machine's key.")
@@ -91,6 +103,8 @@ def run(
 
     if for_real and stack:
         raise UsageError("--for-real uses your configured sites and --stack starts new ones; specify only one of them")
+    if for_real and rate:
+        raise UsageError("--for-real uses your own jobs and sends no load; omit --rate")
     if confirm and not for_real:
         raise UsageError("--confirm requires --for-real")
     if for_real:
@@ -98,7 +112,8 @@ def run(
     else:
         with ended_by_signals(), Bar("drill") as bar:
             say = bar.say if bar.live else note
-            document, folder = conduct(scenario, None if stack else context_of(ctx), first, out, key, say, bar.show)
+            real = None if stack else context_of(ctx)
+            document, folder = conduct(scenario, real, first, out, key, say, bar.show, rate)
     if json:
         show_json({"folder": str(folder), "report": document})
     else:
@@ -113,6 +128,8 @@ def recovery_line(takeover: dict[str, Any]) -> str:
     start = "the command's start" if takeover["fault_ms"] is None else "the fault"
     recovery_ms = takeover["recovery_ms"]
     recovery = "recovery time unknown" if recovery_ms is None else f"recovered {recovery_ms} ms after {start}"
+    if takeover.get("pause_ms") is not None:
+        recovery += f"; outcomes paused for {takeover['pause_ms']} ms"
     stranded = "unknown" if takeover["stranded"] is None else takeover["stranded"]
     return f"{recovery}; records only at the old site: {stranded}"
 
@@ -167,11 +184,8 @@ def verify(
             f"{document['report']}: the signature, files and all results are correct; its verdict is "
             f"{document['verdict']!r}"
         )
-    if document["format"] == 1:
-        note(
-            "this report has format 1: its led_ms and certified_ms omit the command's start-up and checks, and its "
-            "missed omits unread records; after a failover, the recovery time is fault_ms plus certified_ms"
-        )
+    if document["format"] in _UNDERSTATED:
+        note(f"this report has format {document['format']}: {_UNDERSTATED[document['format']]}")
     if document["differences"]:
         first = document["differences"][0]
         raise IntegrityFault(

@@ -14,7 +14,12 @@ _FORCED = {"kind": "forced", "from": "east", "to": "west"}
 def takeover(number: int = 1, after_ms: int = 20_000, partitions: int = 8, **other: Any) -> dict[str, Any]:
     """A failover in which each partition recovers a little later than the previous one. other: field overrides."""
     rows = [
-        {"partition": row, "led_ms": 300 + 37 * row % 400, "certified_ms": 700 + 61 * row % 900}
+        {
+            "partition": row,
+            "led_ms": 300 + 37 * row % 400,
+            "certified_ms": 700 + 61 * row % 900,
+            "published_ms": 2_000 + row,
+        }
         for row in range(partitions)
     ]
     made = {
@@ -26,6 +31,9 @@ def takeover(number: int = 1, after_ms: int = 20_000, partitions: int = 8, **oth
         "fault_ms": 8_250,
         "led_ms": max((row["led_ms"] for row in rows), default=None),
         "certified_ms": max((row["certified_ms"] for row in rows), default=None),
+        "published_ms": max((row["published_ms"] for row in rows), default=None),
+        "pause_ms": None,
+        "started_by": "command",
         "missed": 132,
         "missed_ms": 410,
         "unread": 17,
@@ -34,8 +42,8 @@ def takeover(number: int = 1, after_ms: int = 20_000, partitions: int = 8, **oth
         "partitions": rows,
         **other,
     }
-    certified_ms = made["certified_ms"]
-    return {**made, "recovery_ms": certified_ms and (made["fault_ms"] or 0) + certified_ms}
+    published_ms = made["published_ms"]
+    return {**made, "recovery_ms": published_ms and (made["fault_ms"] or 0) + published_ms}
 
 
 def report(length_s: int = 60, takeovers: Sequence[Mapping[str, Any]] | None = None, **other: Any) -> dict[str, Any]:
@@ -57,23 +65,37 @@ def report(length_s: int = 60, takeovers: Sequence[Mapping[str, Any]] | None = N
         goals = [goal("recovery_ms", 30_000, slowest), goal("stranded", 1_000, 149), *goals]
     faults = [row["command_at"] - row["fault_ms"] for row in commands if row["fault_ms"] is not None]
     made = {
-        "format": 2,
+        "format": 3,
         "id": "2026-09-21-site-killed",
         "scenario": {
             "name": "site-killed",
             "title": "Site killed under load",
             "text": "title: Site killed\nsteps:\n  - kill: east\n",
+            "rate": 2_000,
         },
         "version": "0.1.0",
         "key": "ab12" * 16,
         "began": START_MS,
         "ended": START_MS + length_s * 1000,
-        "ground": {"servers": "clusters", "namespace": "drill-7f3a", "real": False, "killed": "brokers"},
+        "ground": {
+            "servers": "clusters",
+            "namespace": "drill-7f3a",
+            "real": False,
+            "killed": "brokers",
+            "actor": "ada@laptop",
+            "clusters": [
+                {"site": site, "kafka": f"{site}:9092", "cluster_id": f"id-{site}", "redis": [f"redis://{site}/0"]}
+                for site in sites
+            ],
+            "witness": ["redis://north/0"],
+        },
         "verdict": "met",
         "trouble": "",
         "goals": goals,
         "events": [{"at": at, "what": "kill east", "fault": True} for at in faults],
         "takeovers": commands,
+        "unexpected_takeovers": 0,
+        "pause_ms": None,
         "leads": {"site": commands[-1]["to"] if commands else "east", "generation": len(commands) + 1},
         "load": {"records": 118_240, "jobs": 23_648},
         "lost": 0,
@@ -118,14 +140,16 @@ def _broken() -> dict[str, Any]:
     unknown = dict.fromkeys(("lost", "doubled", "wrong", "equal"))
     goals = [goal(name, 0, None) for name in unknown]
     why = "site west: no partition was led within 120 s of the command; see raw/journal.ndjson"
-    lost = takeover(led_ms=None, certified_ms=None, missed=None, missed_ms=None, unread=None)
+    lost = takeover(led_ms=None, certified_ms=None, published_ms=None, missed=None, missed_ms=None, unread=None)
     lost |= {"stranded": None, "stranded_ms": None}
-    lost["partitions"] = [{"partition": row, "led_ms": None, "certified_ms": None} for row in range(8)]
+    lost["partitions"] = [
+        {"partition": row, "led_ms": None, "certified_ms": None, "published_ms": None} for row in range(8)
+    ]
     return report(150, verdict="broken", trouble=why, goals=goals, takeovers=[lost], partitions=[], **unknown)
 
 
 def _hostile() -> dict[str, Any]:
-    scenario = dict.fromkeys(("name", "title", "text"), HOSTILE)
+    scenario = dict.fromkeys(("name", "title", "text"), HOSTILE) | {"rate": 1}
     sites = {"from": HOSTILE, "to": HOSTILE[::-1]}
     made = report(
         id=HOSTILE,
@@ -141,7 +165,8 @@ def _hostile() -> dict[str, Any]:
         wrong=1,
         wrong_jobs=[dict.fromkeys(("job", "wanted", "found"), HOSTILE)],
     )
-    made["ground"]["namespace"] = HOSTILE
+    cluster = dict.fromkeys(("site", "kafka", "cluster_id"), HOSTILE) | {"redis": [HOSTILE]}
+    made["ground"] |= {"namespace": HOSTILE, "actor": HOSTILE, "clusters": [cluster], "witness": [HOSTILE]}
     made["goals"][0]["figure"] = HOSTILE
     made["seconds"] = {HOSTILE: made["seconds"]["east"], "west": made["seconds"]["west"]}
     return made
@@ -158,7 +183,7 @@ def _real(**ground: Any) -> dict[str, Any]:
 def _there_and_back() -> dict[str, Any]:
     back = {"from": "west", "to": "east"}
     nothing = dict.fromkeys(("missed", "missed_ms", "unread", "stranded", "stranded_ms"), 0)
-    kinds = [{"kind": "planned", "fault_ms": None, **nothing, **way} for way in ({}, back) * 2]
+    kinds = [{"kind": "planned", "fault_ms": None, "pause_ms": 1_450, **nothing, **way} for way in ({}, back) * 2]
     return report(3600, [takeover(number, 840_000 * number, **kind) for number, kind in enumerate(kinds, 1)])
 
 
@@ -171,7 +196,8 @@ REPORTS = {
         600, [takeover(1, 200_000, 64), takeover(2, 420_000, 64, **{"from": "west", "to": "east"})]
     ),
     "one partition, ten seconds": report(10, [takeover(1, 4_000, 1, fault_ms=2_000)]),
-    "no takeover": report(takeovers=[], seconds={}, events=[], partitions=[], settings=[], files={}),
+    "no takeover": report(takeovers=[], pause_ms=640, seconds={}, events=[], partitions=[], settings=[], files={}),
+    "automatic": report(takeovers=[takeover(started_by="standby", epoch_at=START_MS + 20_000)]),
     "hostile": _hostile(),
     "real": _real(),
     "real, since a saved state": _real(since={"east": [4_000] * 8, "west": [3_500] * 8}),

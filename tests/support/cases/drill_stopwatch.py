@@ -11,7 +11,6 @@ from pathlib import Path
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, TopicPartition
 
-from finality.core.log.accept_blocks import Block, decode_log_record
 from finality.core.names import Names
 from finality.lab.stack.server_process import ServerProcess
 from finality.settings import load_context
@@ -24,7 +23,7 @@ class Stopwatch:
 
     - `fault_s`: when the broker of `primary` was gone.
     - `command_s`: when the last command before the recovery was launched, which its new log file shows.
-    - `recovered_s`: when a Kafka consumer had received a block of the new epoch from every partition at `dr`.
+    - `recovered_s`: when a Kafka consumer had received an outcome of the new epoch from every partition at `dr`.
     """
 
     def __init__(self, runs: Path, partitions: int) -> None:
@@ -44,7 +43,7 @@ class Stopwatch:
         broker = ServerProcess("primary-1", home)
         assert broker.pid is not None, "the broker of primary is not running before the fault"
         commands = 1
-        with closing(self._open_log(home)) as consumer:
+        with closing(self._open_outcomes(home)) as consumer:
             while self._waiting and not done.is_set():
                 if self.fault_s is None and broker.pid is None:
                     self.fault_s = time.monotonic()
@@ -53,11 +52,16 @@ class Stopwatch:
                     self.command_s = time.monotonic()
                 self._read(consumer)
 
-    def _open_log(self, home: Path) -> Consumer:
+    def _open_outcomes(self, home: Path) -> Consumer:
         context = load_context(str(home / "context.toml"))
-        options = {"group.id": "stopwatch", "enable.auto.commit": False, "isolation.level": "read_uncommitted"}
+        options = {
+            "group.id": "stopwatch",
+            "enable.auto.commit": False,
+            "isolation.level": "read_committed",
+            "fetch.wait.max.ms": 50,
+        }
         consumer = Consumer({**context.site("dr").kafka, **options})
-        topic = Names.of(context.namespace).topic("log")
+        topic = Names.of(context.namespace).topic("outcomes")
         consumer.assign([TopicPartition(topic, partition, OFFSET_BEGINNING) for partition in self._waiting])
         return consumer
 
@@ -65,8 +69,8 @@ class Stopwatch:
         message = consumer.poll(_POLL_S)
         if message is None or message.error():
             return
-        record = decode_log_record(message.value())
-        if isinstance(record, Block) and record.epoch == 2:
+        headers = dict(message.headers())
+        if headers["fn-epoch"] == b"2" and headers["ce_type"] == b"dev.finality.outcome.v1":
             self._waiting.discard(message.partition())
             self.recovered_s = None if self._waiting else time.monotonic()
 

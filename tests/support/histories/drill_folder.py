@@ -14,12 +14,20 @@ from finality.lab.simulation.signers import Signer, signers_of
 
 SIGNER: Signer = signers_of(["drill"])["drill"]
 REPORT_HEADER = {
-    "format": 2,
+    "format": 3,
     "id": "2026-01-02-lost-site",
-    "scenario": {"name": "lost-site", "title": "A site is lost", "text": "goals: …\n"},
+    "scenario": {"name": "lost-site", "title": "A site is lost", "text": "goals: …\n", "rate": 100},
     "version": "1",
     "key": SIGNER.key,
-    "ground": {"servers": "stack", "namespace": "drill", "real": False, "killed": "brokers"},
+    "ground": {
+        "servers": "stack",
+        "namespace": "drill",
+        "real": False,
+        "killed": "brokers",
+        "actor": "ada@laptop",
+        "clusters": [{"site": "dr", "kafka": "dr:9092", "cluster_id": None, "redis": []}],
+        "witness": [],
+    },
 }
 
 

@@ -1,7 +1,8 @@
 """An in-memory drill, with expected measurements that are written out as constants.
 
 `primary` ingests events 0 to 13. `dr` has a copy up to event 11 at the forced failover. It ingests the rest from the
-sources, and then switches over to the second generation at `primary`, which ingests event 15.
+sources, and then switches over to the second generation at `primary`, which ingests event 15. Events 14 and
+15 are the only ones that were reported after the fault and after the second command.
 """
 
 from __future__ import annotations
@@ -13,7 +14,9 @@ from typing import Any
 from msgspec.structs import replace
 
 from finality.core.log.accept_input import Home
+from finality.core.log.read_entries import LogView
 from finality.core.records import COMMAND, COPY, FORCED, GENESIS, KIND, Record
+from finality.core.results.output_record import project
 from support.histories.drill_folder import DrillFolder
 from support.histories.fork_reports import GENESIS_VALUE
 from support.histories.parted import SOURCE_TOPIC, MemorySite, TwoSites
@@ -34,7 +37,9 @@ def build_drill(path: Path) -> tuple[DrillFolder, dict[str, Any]]:
     for name, site in (("", there.old), ("", there.new), (".g2", back.new)):
         folder.topic(site.home.site, f"input{name}", site.inputs)
         folder.topic(site.home.site, f"log{name}", _a_second_later(site.log))
+        folder.topic(site.home.site, f"outcomes{name}", _outcomes(site))
     sources = [Record(0, offset, None, b"{}", (), START_MS + 10 * offset + 5) for offset in range(EVENTS)]
+    sources[-1] = replace(sources[-1], timestamp=_BACK_AT - 50)
     folder.topic("primary", "raw.a", sources)
     folder.rows("jobs.ndjson.gz", [[f"t/s/i/run/{number}", "SUCCEEDED", "SATISFIED"] for number in range(EVENTS)])
     folder.journal(
@@ -93,10 +98,22 @@ def _a_second_later(records: Iterable[Record]) -> list[Record]:
     ]
 
 
+def _outcomes(site: MemorySite) -> list[Record]:
+    """Return a site's output topic, which has each outcome 30 ms after its block."""
+    view = LogView(GENESIS_VALUE, 0, site.home)
+    records: list[Record] = []
+    for block in _a_second_later(site.log):
+        for topic, pending in [row for entry in view.read(block) for row in project(entry)]:
+            if topic == "outcomes":
+                out = pending.out(0, view.tip.stream, None)
+                records.append(Record(0, len(records), out.key, out.value, tuple(out.headers), block.timestamp + 30))
+    return records
+
+
 def _expected_metrics(chain: str) -> dict[str, Any]:
     """The expected values, given that each service writes every ten milliseconds and the logs are a second late."""
-    first = {"led_ms": 908, "certified_ms": 918}  # records 5 and 6 of the log at `dr`
-    second = {"led_ms": 770, "certified_ms": 780}  # records 11 and 12 at `primary`
+    first = {"led_ms": 908, "certified_ms": 918, "published_ms": 978}  # records 5, 6 and 9 of the log at `dr`
+    second = {"led_ms": 770, "certified_ms": 780, "published_ms": 810}  # records 11 and 12 at `primary`
     zero = {"wanted": 0, "found": 0, "met": True}
     return {
         "began": START_MS,
@@ -106,7 +123,10 @@ def _expected_metrics(chain: str) -> dict[str, Any]:
         "goals": [
             {"figure": "certified_ms", "wanted": 10_000, "found": 918, "met": True},
             {"figure": "missed", "wanted": 5, "found": 2, "met": True},
-            *[{"figure": name, **zero} for name in ("lost", "doubled", "wrong", "equal", "untouched", "clean")],
+            *[
+                {"figure": name, **zero}
+                for name in ("unexpected_takeovers", "lost", "doubled", "wrong", "equal", "untouched", "clean")
+            ],
         ],
         "events": [
             {"at": START_MS + 140, "what": "kill primary", "fault": True},
@@ -115,19 +135,23 @@ def _expected_metrics(chain: str) -> dict[str, Any]:
         "takeovers": [
             {
                 **{"epoch": 2, "kind": "forced", "from": "primary", "to": "dr", "generation": 1},
-                **{"command_at": _FORCED_AT - 8, "epoch_at": _FORCED_AT, "fault_ms": 2, "recovery_ms": 920},
+                **{"command_at": _FORCED_AT - 8, "epoch_at": _FORCED_AT, "fault_ms": 2, "recovery_ms": 980},
+                **{"started_by": "command", "pause_ms": None},
                 **{"missed": 2, "missed_ms": 20, "unread": 1, "stranded": 3, "stranded_ms": 20},
                 **first,
                 "partitions": [{"partition": 0, **first}],
             },
             {
                 **{"epoch": 3, "kind": "planned", "from": "dr", "to": "primary", "generation": 2},
-                **{"command_at": _BACK_AT - 60, "epoch_at": _BACK_AT, "fault_ms": None, "recovery_ms": 780},
+                **{"command_at": _BACK_AT - 60, "epoch_at": _BACK_AT, "fault_ms": None, "recovery_ms": 810},
+                **{"started_by": "command", "pause_ms": 750},
                 **{"missed": 0, "missed_ms": 0, "unread": 0, "stranded": 0, "stranded_ms": 0},
                 **second,
                 "partitions": [{"partition": 0, **second}],
             },
         ],
+        "unexpected_takeovers": 0,
+        "pause_ms": 750,
         "leads": {"site": "primary", "generation": 2},
         "load": {"records": EVENTS, "jobs": EVENTS},
         "lost": 0,

@@ -48,6 +48,7 @@ class ConsumerCheck:
         self._rows: list[tuple[int, int] | tuple[int, int, str]] = []
         self._after: list[int] = []
         self._reached: dict[int, int] = {}
+        self._epochs: dict[int, int] = {}  # that of the last outcome in each partition
         self._is_stopping = False
         self._thread: threading.Thread | None = None
 
@@ -62,6 +63,10 @@ class ConsumerCheck:
         self._journal.note("consumer", after=self._after)
         self._thread = threading.Thread(target=self._read, args=(consumer,), name="consumer", daemon=True)
         self._thread.start()
+
+    def is_flowing(self, epoch: int) -> bool:
+        """Whether every partition has delivered an outcome of this epoch or a later one, or there is no consumer."""
+        return all(self._epochs.get(number, 0) >= epoch for number in range(len(self._after)))
 
     def await_end(self, active: OpenSite, meanwhile: Callable[[], None]) -> None:
         """Let the consumer read what the active site has certified by now, and record how far that is."""
@@ -105,7 +110,10 @@ class ConsumerCheck:
                         if batch.undo_after is not None:
                             self._rows.append((number, batch.undo_after))
                         self._rows += [(number, one.index, digest_of(one.value)) for one in batch.outcomes]
-                        self._reached[number] = Position.parse(batch.position, number).index
+                        position = Position.parse(batch.position, number)
+                        self._reached[number] = position.index
+                        if batch.outcomes:
+                            self._epochs[number] = position.epoch
         except FinalityError as error:
             self._journal.tell(f"the consumer has stopped: {error}")
 

@@ -10,12 +10,14 @@ from typing import Any
 
 from finality.core.errors import FinalityError, UsageError
 from finality.core.plurals import counted
+from finality.features.drills.identity import identity_of
 from finality.features.drills.journal import Journal
 from finality.features.drills.namespace_isolation import Around, new_namespace, remove_dead, remove_drill, remove_votes
 from finality.features.drills.report import KEY, new_folder, report_of, signing_key, write_report
 from finality.features.drills.run import Drill, Seen
 from finality.features.drills.scenario import ScenarioFile, read_scenario
-from finality.features.drills.servers import DrillServers, clusters, local_stack
+from finality.features.drills.servers import DrillServers, clusters
+from finality.features.drills.stack_servers import local_stack
 from finality.settings import Context
 
 Tell = Callable[[str], None]
@@ -29,13 +31,15 @@ def conduct(
     key: Path | None,
     tell: Tell,
     show: Callable[[int, str], None],
+    rate: int | None = None,
 ) -> tuple[dict[str, Any], Path]:
     """Run a drill, and return its report and the report's folder.
 
-    `real` is the configuration whose clusters to use, or None for a local stack. Raises `UsageError` for an unusable
-    scenario or clusters, and `DependencyError` if a server is unreachable or the report cannot be written.
+    `real` is the configuration whose clusters to use, or None for a local stack. `rate` replaces the scenario's.
+    Raises `UsageError` for an unusable scenario or clusters, and `DependencyError` if a server is unreachable or the
+    report cannot be written.
     """
-    told = read_scenario(scenario)
+    told = read_scenario(scenario, rate)
     private, public = signing_key(key or KEY)
     with new_folder(out, told.name) as folder:
         with _ground(told, real, first, out / "runs", tell) as ground:
@@ -61,6 +65,7 @@ def _drill(
     around = {site: Around(real, site) for site in real.sites} if real is not None else {}
     for site, one in around.items():
         journal.note("around", when="before", site=site, seen=one.look())
+    identity = identity_of(ground.place.context)
     trouble = drill.run()
     _clean(ground, real, journal)
     for site, one in around.items():
@@ -72,6 +77,7 @@ def _drill(
         "namespace": ground.place.context.namespace,
         "real": False,
         "killed": ground.killed,
+        **identity,
     }
     return report_of(folder, told, stated, journal.rows, drill.truth, key)
 

@@ -17,6 +17,7 @@ from finality.core.log.genesis import decode_genesis
 from finality.core.quorum.replica import Replica
 from finality.core.records import COMMAND, FORCED, GENESIS, KIND, Record
 from finality.features.drills.consumer_goals import CONSUMER_FILE, Consumable, consumer_figures
+from finality.features.drills.outcome_times import Published, flowing_at, longest_pause, offsets_after, published_in
 from finality.features.drills.partition_histories import InputHistory, LogHistory
 from finality.features.drills.report_checkpoint_file import STATE_FILE, replicas_from
 from finality.features.drills.report_start_checkpoint import Since, since_of
@@ -45,6 +46,17 @@ class Ordered(NamedTuple):
     is_forced: bool
 
 
+class _Start(NamedTuple):
+    """How a takeover started: `by` a "command", by the "standby" as the drill expected, or else None.
+
+    `at` is the start of the command, or without one the epoch record. `fault_ms` is the time from the fault until then.
+    """
+
+    by: str | None
+    at: int
+    fault_ms: int | None
+
+
 class _Sites:
     """Lazily loads the histories of all sites and generations.
 
@@ -61,6 +73,7 @@ class _Sites:
         self._since = since
         self._inputs: dict[Home, list[InputHistory]] = {}
         self._logs: dict[Home, list[LogHistory]] = {}
+        self._published: dict[Home, dict[int, list[Published]]] = {}
 
     def generations(self, site: str) -> list[Home]:
         """Return the generations of a site, oldest first."""
@@ -86,6 +99,20 @@ class _Sites:
                 for partition, records in enumerate(rows)
             ]
         return self._logs[home]
+
+    def published(self, home: Home, partition: int) -> list[Published]:
+        """Return the outcomes in one partition of a site's output topic."""
+        if home not in self._published:
+            self._published[home] = published_in(self._raw.records(home.site, _topic("outcomes", home)))
+        return self._published[home].get(partition, [])
+
+    def times(self, home: Home, partition: int, epoch: int) -> list[int]:
+        """Return when a site published each outcome of an epoch in one partition."""
+        return [row.at for row in self.published(home, partition) if row.epoch == epoch]
+
+    def has_outcomes(self, home: Home) -> bool:
+        """Whether a site's output topic was saved."""
+        return _topic("outcomes", home) in self._raw.topics(home.site, "outcomes")
 
     def _place(self, home: Home, partition: int) -> Since | None:
         return self._since[home.site][partition] if home.site in self._since else None
@@ -162,14 +189,16 @@ def figures_of(
     replicas = _replicas(raw, journal, genesis, lead)
     is_sound = partial(_is_what_it_says, raw, replicas, lead) if replicas else partial(_is_of, inputs, leader)
     partitions, alike = _partitions(sites, lead, [site for site in raw.sites() if site != lead.site], orders)
+    takeovers = [
+        _takeover(order, sites, sources, journal, last)
+        for order, last in zip(orders, before, strict=False)
+        if order.epoch > journal[0].get("epoch", 1)
+    ]
+    pauses = [row["pause_ms"] for row in takeovers if row["kind"] == "planned"]
     return {
-        "takeovers": [
-            _takeover(
-                order, sites, sources.get(order.old.site), [row for row in journal if last < row["at"] <= order.at]
-            )
-            for order, last in zip(orders, before, strict=False)
-            if order.epoch > journal[0].get("epoch", 1)
-        ],
+        "takeovers": takeovers,
+        "unexpected_takeovers": sum(row["started_by"] is None for row in takeovers),
+        "pause_ms": _greatest(pauses) if takeovers else _pause_without_takeover(sites, lead, journal),
         "leads": lead._asdict(),
         "load": {"records": len(places), "jobs": len(truth or ())},
         "lost": sum(place not in held for place in places) if inputs and is_whole else None,
@@ -190,9 +219,10 @@ def figures_of(
 def _nothing(truth: Mapping[str, Outcome] | None) -> dict[str, Any]:
     return {
         "takeovers": [],
+        "unexpected_takeovers": 0,
         "leads": {"site": "", "generation": 0},
         "load": {"records": 0, "jobs": len(truth or ())},
-        **dict.fromkeys(("lost", "doubled", "wrong", "equal")),
+        **dict.fromkeys(("lost", "doubled", "wrong", "equal", "pause_ms")),
         "wrong_jobs": [],
         "partitions": [],
         "seconds": {},
@@ -211,50 +241,97 @@ def _sources(raw: Raw, site: str, ids: Mapping[str, str]) -> dict[tuple[str, int
 def _takeover(
     order: Ordered,
     sites: _Sites,
-    sources: Mapping[tuple[str, int, int], int] | None,
+    sources: Mapping[str, Mapping[tuple[str, int, int], int]],
     journal: Sequence[Mapping[str, Any]],
+    previous_at: int,
 ) -> dict[str, Any]:
-    """Measure one takeover. `journal` has the lines between the previous epoch record and this one."""
+    """Measure one takeover. `previous_at` is the time of the epoch record before it, or 0."""
+    start = _start_of(order, journal, previous_at)
     return {
         "epoch": order.epoch,
         "kind": "forced" if order.is_forced else "planned",
         "from": order.old.site,
         "to": order.new.site,
         "generation": order.new.generation,
-        **_recovery_time(order, sites, journal),
-        **_recovery_point(order, sites, sources),
+        **_recovery_time(order, start, sites, offsets_after(sources.values(), start.at - (start.fault_ms or 0))),
+        **_recovery_point(order, sites, sources.get(order.old.site)),
     }
 
 
-def _recovery_time(order: Ordered, sites: _Sites, journal: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
-    """Return the times of a takeover. They are unknown if the drill did not start its command."""
+def _start_of(order: Ordered, journal: Sequence[Mapping[str, Any]], previous_at: int) -> _Start:
     new = order.new.site
-    starts = [row["at"] for row in journal if row["do"] in ("takeover", "failback") and row["to"] == new]
-    command_at = starts[-1] if starts else order.at
-    faults = [row["at"] for row in journal if row.get("fault") and row["what"].partition(".")[0] != new]
-    fault_ms = command_at - faults[0] if starts and faults else None
-    led = [log.led.get(order.epoch) if starts else None for log in sites.logs(order.new)]
-    rows = [
-        {
-            "partition": partition,
-            "led_ms": row.led - command_at if row is not None else None,
-            "certified_ms": row.certified - command_at if row is not None and row.certified else None,
-        }
-        for partition, row in enumerate(led)
-    ]
-    certified = [row["certified_ms"] for row in rows if row["certified_ms"] is not None]
-    is_led = rows and None not in led
+    lines = [row for row in journal if previous_at < row["at"] <= order.at]
+    commands = [row["at"] for row in lines if row["do"] in ("takeover", "failback") and row["to"] == new]
+    faults = [row["at"] for row in lines if row.get("fault") and row["what"].partition(".")[0] != new]
+    awaited = [(row["to"], row["epoch"]) for row in journal if row["do"] == "await-failover"]
+    if commands:
+        return _Start("command", commands[-1], commands[-1] - faults[0] if faults else None)
+    if faults and (new, order.epoch) in awaited:
+        return _Start("standby", order.at, order.at - faults[0])
+    return _Start(None, order.at, None)
+
+
+def _recovery_time(
+    order: Ordered, start: _Start, sites: _Sites, offsets: Mapping[tuple[str, int], int]
+) -> dict[str, Any]:
+    """Return the times of a takeover. `offsets` are those of the first source records after the fault."""
+    inputs = sites.inputs(order.new)
+    rows = []
+    for partition, log in enumerate(sites.logs(order.new)):
+        led = log.led.get(order.epoch) if start.by else None
+        flowing = None
+        if start.by and inputs:
+            flowing = flowing_at(order.epoch, offsets, inputs[partition], log, sites.published(order.new, partition))
+        rows.append(
+            {
+                "partition": partition,
+                "led_ms": led.led - start.at if led is not None else None,
+                "certified_ms": led.certified - start.at if led is not None and led.certified else None,
+                "published_ms": flowing - start.at if flowing is not None else None,
+            }
+        )
+    led_ms = _greatest([row["led_ms"] for row in rows])
+    published_ms = _greatest([row["published_ms"] for row in rows])
     # After a failover, every partition has work to do, because the new site certifies the epoch's own entry.
-    is_recovered = is_led and len(certified) >= (len(rows) if order.is_forced else 1)
+    certified = [row["certified_ms"] for row in rows if row["certified_ms"] is not None or order.is_forced]
     return {
-        "command_at": command_at,
+        "started_by": start.by,
+        "command_at": start.at,
         "epoch_at": order.at,
-        "recovery_ms": (fault_ms or 0) + max(certified) if is_recovered else None,
-        "fault_ms": fault_ms,
-        "led_ms": max(row["led_ms"] or 0 for row in rows) if is_led else None,
-        "certified_ms": max(certified) if is_recovered else None,
+        "recovery_ms": (start.fault_ms or 0) + published_ms if published_ms is not None else None,
+        "fault_ms": start.fault_ms,
+        "led_ms": led_ms,
+        "certified_ms": _greatest(certified) if led_ms is not None else None,
+        "published_ms": published_ms,
+        "pause_ms": _pause(order, start.at, sites, [row["published_ms"] for row in rows]),
         "partitions": rows,
     }
+
+
+def _pause(order: Ordered, command_at: int, sites: _Sites, published_ms: Sequence[int | None]) -> int | None:
+    """Return the longest time in a switchover in which the active site published no outcome in some partition."""
+    if order.is_forced or not sites.has_outcomes(order.old):
+        return None
+    pauses = []
+    for partition, after_ms in enumerate(published_ms):
+        times = sites.times(order.old, partition, order.epoch - 1) + sites.times(order.new, partition, order.epoch)
+        pauses.append(None if after_ms is None else longest_pause(times, command_at, command_at + after_ms))
+    return _greatest(pauses)
+
+
+def _pause_without_takeover(sites: _Sites, lead: Home, journal: Sequence[Mapping[str, Any]]) -> int | None:
+    """Return the longest time without an outcome in some partition, from the first fault to the end of the load."""
+    faults = [row["at"] for row in journal if row.get("fault")]
+    ends = [row["at"] for row in journal if row["do"] == "load-ended"]
+    if not faults or not ends or not sites.has_outcomes(lead):
+        return None
+    return max(longest_pause(sites.times(lead, number, 1), faults[0], ends[-1]) for number in range(sites.partitions))
+
+
+def _greatest(values: Sequence[int | None]) -> int | None:
+    """Return the greatest value, or None if there is none or one is unknown."""
+    known = [value for value in values if value is not None]
+    return max(known) if known and len(known) == len(values) else None
 
 
 def _recovery_point(

@@ -5,12 +5,15 @@ The records start at the beginning of the topic, or after a certified position (
 
 from __future__ import annotations
 
+import sys
 from bisect import bisect_left
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
+import msgspec
+
 from finality.core.log.accept_input import Home
-from finality.core.log.packs import events_in
+from finality.core.log.packs import events_in, single_records
 from finality.core.log.partition_copy import InputTail
 from finality.core.log.read_entries import LogStart, LogView
 from finality.core.log.source_offsets import places_of
@@ -48,12 +51,27 @@ class Counted(NamedTuple):
     """One valid record of the input log, as a drill's metrics see it.
 
     `epoch` is the epoch before it, and `at` its timestamp. `sources` has the source positions of its events, and is
-    empty if it has no source.
+    empty if it has no source. `jobs` has the run of each of them.
     """
 
     epoch: int
     at: int
     sources: tuple[Place, ...]
+    jobs: tuple[str, ...]
+
+
+class Ended(NamedTuple):
+    """An outcome in a certified log. `position` is that of the input record that caused it."""
+
+    epoch: int
+    number: int
+    position: int
+    job: str
+    digest: str
+
+
+class _Run(msgspec.Struct):
+    job: str
 
 
 class LeadershipTimes(NamedTuple):
@@ -79,10 +97,21 @@ class InputHistory:
             places = places_of((record,)) if SOURCE in headers else ()
             sources = tuple([(topic, number, at.offset) for (topic, number), at in places])
             self.chain.values.append(tail.tip.chain)
-            self.rows.append(Counted(epoch, record.timestamp, sources))
+            self.rows.append(Counted(epoch, record.timestamp, sources, _jobs_in(record) if sources else ()))
             if COPY not in headers and headers.get(KIND) in (EVENT, PACK):
                 second = (record.timestamp - began) // 1000
                 self.seconds[second] = self.seconds.get(second, 0) + events_in(record)
+
+
+def _jobs_in(record: Record) -> tuple[str, ...]:
+    """Return the run of each event in an input record, or "" for a rejected source record."""
+    jobs = []
+    for event in single_records((record,)):
+        try:
+            jobs.append(sys.intern(msgspec.json.decode(event.value or b"", type=_Run).job))
+        except msgspec.DecodeError, ValueError, RecursionError:
+            jobs.append("")
+    return tuple(jobs)
 
 
 class LogHistory:
@@ -93,6 +122,7 @@ class LogHistory:
     - `attested`: input positions, each with the chain value that the voters certified there.
     - `said`: the latest phase and outcome of each job.
     - `outcomes`: the number of outcome entries of each job.
+    - `ended`: those entries.
     - `consumable`: the digest of each entry that a consumer of the outcomes gets, by index.
     - `seconds`: the number of entries certified at this site in each second.
     """
@@ -110,6 +140,7 @@ class LogHistory:
         self.led: dict[int, LeadershipTimes] = {}
         self.said: dict[str, tuple[str, str]] = {}
         self.outcomes: dict[str, int] = {}
+        self.ended: list[Ended] = []
         self.consumable: dict[int, str] = {}
         self.seconds: dict[int, int] = {}
         self._began = began
@@ -130,6 +161,10 @@ class LogHistory:
                 self.chain.values.append(entry.chain)
                 document = entry.decoded()
                 self._hear(document)
+                if document["kind"] == "outcome":
+                    self.ended.append(
+                        Ended(entry.epoch, entry.number, entry.position, str(document["job"]), digest_of(entry.entry))
+                    )
                 if is_consumed(document):
                     self.consumable[entry.number] = digest_of(entry.entry)
 

@@ -9,7 +9,8 @@ from statistics import median
 from typing import Any
 
 REPORTS = Path(".finality/drills")
-WATCHED = ("recovery_ms", "certified_ms", "stranded", "missed")
+WATCHED = ("recovery_ms", "certified_ms", "stranded", "missed", "pause_ms")
+_KIND = ("scenario", "real", "rate")
 _BEFORE = 10  # earlier drills of the same scenario to compare with
 _WORSE = 1.5
 
@@ -18,14 +19,13 @@ def past_drills(folder: Path) -> list[dict[str, Any]]:
     """Return one row for each report, oldest first.
 
     `real` marks a drill in the production namespace. `worse` lists the metrics that are more than 50% above the median
-    of the last ten drills of the same scenario; production drills are compared only with each other. A report that
-    cannot be read has the `verdict` "unreadable".
+    of the last ten drills of the same scenario and rate; production drills are compared only with each other. A report
+    that cannot be read has the `verdict` "unreadable".
     """
     rows: list[dict[str, Any]] = []
     for path in sorted(folder.glob("*/report.json")):
         row = _row_of(path)
-        kind = (row["scenario"], row["real"])
-        before = [other for other in rows if (other["scenario"], other["real"]) == kind][-_BEFORE:]
+        before = [other for other in rows if all(other[name] == row[name] for name in _KIND)][-_BEFORE:]
         row["worse"] = [name for name in WATCHED if _is_worse(row[name], [other[name] for other in before])]
         rows.append(row)
     return rows
@@ -33,30 +33,33 @@ def past_drills(folder: Path) -> list[dict[str, Any]]:
 
 def _row_of(path: Path) -> dict[str, Any]:
     row = {"report": str(path.parent), "at": 0, "scenario": "", "real": False, "verdict": "unreadable"}
+    row |= dict.fromkeys(("format", "rate", *WATCHED))
     try:
         document = json.loads(path.read_bytes())
-        takeovers = [one if "recovery_ms" in one else _corrected(one) for one in document["takeovers"]]
-        row |= {name: document[name] for name in ("verdict",)}
-        row |= {"at": document["began"], "scenario": document["scenario"]["name"]}
-        row |= {"real": document["ground"]["real"]}
-        return row | {name: _greatest([one[name] for one in takeovers]) for name in WATCHED}
+        takeovers = [_as_defined_now(one, document["format"]) for one in document["takeovers"]]
+        return row | {
+            **{name: _greatest([one[name] for one in takeovers]) for name in WATCHED if name != "pause_ms"},
+            "at": document["began"],
+            "scenario": document["scenario"]["name"],
+            "rate": document["scenario"].get("rate"),
+            "real": document["ground"]["real"],
+            "verdict": document["verdict"],
+            "format": document["format"],
+            "pause_ms": document.get("pause_ms"),
+        }
     except OSError, ValueError, KeyError, TypeError:
-        return row | dict.fromkeys(WATCHED)
+        return row
 
 
-def _corrected(takeover: dict[str, Any]) -> dict[str, int | None]:
-    """Return what a takeover in a report of format 1 tells about the current measurements.
+def _as_defined_now(takeover: dict[str, Any], report_format: int) -> dict[str, Any]:
+    """Return a takeover without the figures that its report's format defines differently.
 
-    Its `certified_ms` omits the command's start-up and checks. They are part of its `fault_ms`, if it has one.
+    Formats 1 and 2 do not show when outcomes were published. In format 1, `certified_ms` omits the command's start-up.
     """
-    times = [takeover["fault_ms"], takeover["certified_ms"]]
-    counts = [takeover["missed"], takeover["unread"] if takeover["kind"] == "forced" else 0]
-    return {
-        "recovery_ms": None if None in times else sum(times),
-        "certified_ms": None,
-        "stranded": None if None in counts else sum(counts),
-        "missed": takeover["missed"],
-    }
+    if report_format == 1:
+        counts = [takeover["missed"], takeover["unread"] if takeover["kind"] == "forced" else 0]
+        takeover = takeover | {"certified_ms": None, "stranded": None if None in counts else sum(counts)}
+    return takeover | {"recovery_ms": None} if report_format < 3 else takeover
 
 
 def _greatest(values: Sequence[int | None]) -> int | None:

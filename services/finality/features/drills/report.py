@@ -21,7 +21,7 @@ from finality.site.voter_keys import make_key, public_key, signer_of
 TAG = b"finality/drill/1"
 KEY = Path(".finality/drills/key.pem")
 BREAKING = ("kill", "pause", "resume", "start", "cut", "heal", "flush-redis")
-_ZERO = ("lost", "doubled", "wrong")  # The last one applies only if the expected outcomes are known.
+_ZERO = ("unexpected_takeovers", "lost", "doubled", "wrong")  # The last one needs known outcomes.
 _HOLDS = ("equal", "untouched", "clean")
 _NOTIFIED_S = 120
 
@@ -73,9 +73,14 @@ def report_of(
     figures = figures_of(Raw(folder), journal, truth, (began, ended))
     consumer = figures.pop("consumer")
     document: dict[str, Any] = {
-        "format": 2,
+        "format": 3,
         "id": folder.name,
-        "scenario": {"name": told.name, "title": told.scenario.title, "text": told.text},
+        "scenario": {
+            "name": told.name,
+            "title": told.scenario.title,
+            "text": told.text,
+            "rate": None if ground["real"] else told.scenario.rate,
+        },
         "version": __version__,
         "key": key,
         "began": began,
@@ -134,7 +139,9 @@ def _goals(
                 values = [value for value in values if value is not None]
             found = None if not values or None in values else max(values)
             rows.append((figure, wanted, found))
-    known = _ZERO[:2] if document["ground"]["real"] else _ZERO
+    if told.scenario.goals.pause_ms is not None:
+        rows.append(("pause_ms", told.scenario.goals.pause_ms, document["pause_ms"]))
+    known = _ZERO[:-1] if document["ground"]["real"] else _ZERO
     rows += [(figure, 0, document[figure]) for figure in known]
     rows += [(figure, 0, None if document[figure] is None else int(not document[figure])) for figure in _HOLDS]
     rows += witness_goals(told.scenario, journal)

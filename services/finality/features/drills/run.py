@@ -71,7 +71,9 @@ class Drill:
         self._load = Load(told.scenario.rate)
         self._witness = Witness(ground.place, journal)
         self._consumer = ConsumerCheck(journal)
-        self._operator = Operator(ground, self._services, self._load, journal, self._meanwhile)
+        self._operator = Operator(
+            ground, self._services, self._load, journal, self._meanwhile, self._consumer.is_flowing
+        )
         self.truth: Mapping[str, tuple[str, str]] | None = None
 
     def run(self) -> str:
@@ -115,10 +117,7 @@ class Drill:
         apply_setup(place.context, scenario.partitions, "ticks", place.first)
         contract = self._witness.open()
         self._services.begin(place.first)
-        self._services.run(place.first, "ingest")
         self._services.begin(place.second)
-        self._services.run(place.second, "copier", "--from", place.first)
-        self._services.run(place.second, "ingest", "--from", place.first)  # It waits until its own site is active.
         for site in place.context.sites:
             names = Names.of(place.context.namespace)
             values = settings_of(KafkaSettings.of(place.context.site(site).kafka), names)
@@ -127,7 +126,13 @@ class Drill:
         self._await_validators()
         self._load = Load(scenario.rate)
         self._operator = Operator(
-            self._ground, self._services, self._load, self._journal, self._meanwhile, self._witness
+            self._ground,
+            self._services,
+            self._load,
+            self._journal,
+            self._meanwhile,
+            self._consumer.is_flowing,
+            self._witness,
         )
         first = open_site(place.context, place.first)
         self._consumer.start(first, {})
@@ -159,6 +164,7 @@ class Drill:
         """Send the remaining events, and wait until the active site has an outcome for every job or stops
         progressing.
         """
+        self._journal.note("load-ended")
         while not self._load.finish():
             self._services.tend()
             time.sleep(0.01)

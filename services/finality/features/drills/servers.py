@@ -1,17 +1,14 @@
 """Provides the servers that a drill runs on.
 
-They are either a local stack, whose sites the drill can kill and disconnect, or the clusters of a configuration, where
-it touches only its own services.
-
-Each site's services get their own configuration. On a local stack, they reach the other site through a proxy that
-simulates the network link. The drill itself bypasses the proxy.
+They are either a local stack (`stack_servers.py`), or the clusters of a configuration, where the drill touches only its
+own services. Each site's services get their own configuration.
 """
 
 from __future__ import annotations
 
 import json
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Literal, NamedTuple
 
@@ -21,13 +18,9 @@ from finality.core.errors import UsageError
 from finality.core.plurals import counted
 from finality.features.drills.load import SOURCE, TENANT
 from finality.features.drills.scenario import Scenario
-from finality.lab.proxy import FaultProxy, Mode
-from finality.lab.stack import Stack
 from finality.lab.stack.cleanup_guard import Guard
-from finality.lab.stack.redis_server import empty
 from finality.lab.stack.stack_folder import alone
-from finality.lab.stack.tcp_ports import HOST
-from finality.settings import Context, Site, SourceOptions, load_context
+from finality.settings import Context, Site, SourceOptions
 
 _FILES = ("ca_file", "cert_file", "key_file")
 
@@ -58,13 +51,16 @@ class DrillServers:
         self.place = place
 
     def kill(self, site: str) -> None:
-        """Kill a site's brokers, if the drill owns them."""
+        """Kill the servers of a site or the witness, if the drill owns them."""
 
     def start(self, site: str) -> None:
-        """Restart a site's brokers."""
+        """Restart the servers of a site or the witness."""
 
-    def cut(self, is_cut: bool) -> None:
-        """Cut or restore the network link between the sites."""
+    def cut(self, site: str) -> None:
+        """Cut the network link between the sites. `site` also loses the witness, unless it is ""."""
+
+    def heal(self) -> None:
+        """Restore all network links."""
 
     def empty_redis(self, site: str) -> None:
         """Delete all keys from a site's Redis."""
@@ -91,53 +87,6 @@ def _toml(value: Any) -> str:
     return json.dumps(value, ensure_ascii=False).replace("\x7f", "\\u007f")
 
 
-class _Stack(DrillServers):
-    """A `DrillServers` on a local stack that was started for this drill."""
-
-    servers = "stack"
-    killed = "brokers"
-
-    def __init__(self, stack: Stack, place: Place, lines: dict[str, FaultProxy]) -> None:
-        super().__init__(place)
-        self._stack = stack
-        self._lines = lines
-
-    def kill(self, site: str) -> None:
-        """See `DrillServers`."""
-        for broker in self._stack.brokers(site):
-            broker.kill()
-
-    def start(self, site: str) -> None:
-        """See `DrillServers`."""
-        for broker in self._stack.brokers(site):
-            broker.start(deadline_s=120)
-
-    def cut(self, is_cut: bool) -> None:
-        """See `DrillServers`."""
-        for line in self._lines.values():
-            line.mode = Mode.SWALLOW if is_cut else Mode.CALM
-
-    def empty_redis(self, site: str) -> None:
-        """See `DrillServers`."""
-        empty(self._stack.redis_urls[site])
-
-
-@contextmanager
-def local_stack(folder: Path, name: str, scenario: Scenario, tell: Any) -> Iterator[DrillServers]:
-    """Start local servers for one drill, and remove them afterwards, even after an error."""
-    with ExitStack() as held:
-        held.callback((folder / f"{name}.lock").unlink, missing_ok=True)  # The name is never reused.
-        lines = {site: held.enter_context(FaultProxy(0)) for site in ("primary", "dr")}
-        far = {f"{site}-1": line.port for site, line in lines.items()}
-        stack = held.enter_context(Stack.start(folder, name, voters=scenario.voters, far=far, tied=True, progress=tell))
-        for site, line in lines.items():
-            line.target = stack.plan.of_site(site)[0].far_port
-        context = load_context(str(stack.context_path))
-        place = Place(context, stack.home, "primary", "dr")
-        _write_configs(place, {site: f"{HOST}:{line.port}" for site, line in lines.items()})
-        yield _Stack(stack, place, lines)
-
-
 @contextmanager
 def clusters(folder: Path, name: str, scenario: Scenario, real: Context, first: str) -> Iterator[DrillServers]:
     """Use the clusters of a configuration, in a separate namespace. `first` is the initially active site.
@@ -148,6 +97,11 @@ def clusters(folder: Path, name: str, scenario: Scenario, real: Context, first: 
         raise UsageError(
             f"{real.path} defines {counted(len(real.sites), 'site')}, but a drill needs two; add a site, or use --stack"
         )
+    if scenario.automatic_failover:
+        raise UsageError(
+            "this scenario tests the automatic failover with a witness of its own, which requires local servers; add "
+            "--stack"
+        )
     if any(step.do == "cut" for step in scenario.steps):
         raise UsageError(
             "this scenario cuts the network link between the sites, which requires local servers; add --stack"
@@ -157,7 +111,7 @@ def clusters(folder: Path, name: str, scenario: Scenario, real: Context, first: 
     voters = tuple(f"r{number}" for number in range(1, scenario.voters + 1))
     home = Path(real.path).absolute().parent
     sites = {site: _drilled(row, voters, home) for site, row in real.sites.items()}
-    # No other setting is taken over, so that the drill cannot reach a real receiver, action, plugin or collector.
+    # No other setting is taken over, so that the drill cannot reach your receiver, action, plugin or witness.
     context = Context(
         sites,
         name,
@@ -173,7 +127,8 @@ def clusters(folder: Path, name: str, scenario: Scenario, real: Context, first: 
     guard = Guard(place.folder)
     try:
         with alone(place.folder):  # If this lock is free, other processes know that the drill is dead.
-            _write_configs(place, {})
+            for site in sites:
+                write_config(place, site, context)
             yield DrillServers(place)
     finally:
         guard.end()
@@ -189,19 +144,9 @@ def _drilled(site: Site, voters: tuple[str, ...], home: Path) -> Site:
     )
 
 
-def _write_configs(place: Place, through: dict[str, str]) -> None:
-    """Write each site's configuration. `through` has the address at which the other site reaches a site.
-
-    The load has its own tenant, so that its jobs can be distinguished from all others.
-    """
+def write_config(place: Place, site: str, context: Context) -> None:
+    """Write the configuration of a site's services. The load has its own tenant, which sets its jobs apart."""
+    path = place.config_at(site)
+    path.touch(mode=0o600)  # It may contain passwords.
     sources = {SOURCE: SourceOptions(tenant=TENANT)}
-    for site in place.context.sites:
-        sites = {
-            name: msgspec.structs.replace(row, kafka={**row.kafka, "bootstrap.servers": through[name]})
-            if name != site and name in through
-            else row
-            for name, row in place.context.sites.items()
-        }
-        path = place.config_at(site)
-        path.touch(mode=0o600)  # It may contain passwords.
-        path.write_text(config_text(msgspec.structs.replace(place.context, sites=sites, sources=sources)), "utf-8")
+    path.write_text(config_text(msgspec.structs.replace(context, sources=sources)), "utf-8")

@@ -1,4 +1,4 @@
-"""Supervises a drill's services. A process that fails is restarted, and one that exits cleanly is not.
+"""Supervises a drill's services. They follow their site's role, and a process that exits is restarted.
 
 A site that was killed stays down until it is started. Each process is registered in the drill's folder, so that it is
 stopped however the drill ends.
@@ -23,23 +23,18 @@ _LONGEST_S = 60.0
 def _environment() -> dict[str, str]:
     """Return the environment without the variables that a deployment sets for its own service.
 
-    Only one process can listen at the port in FINALITY_HTTP, and a drill starts and stops its services itself.
+    Only one process can listen at the port in FINALITY_HTTP.
     """
-    return {name: value for name, value in os.environ.items() if name not in ("FINALITY_HTTP", "FINALITY_FOLLOW_ROLE")}
+    return {name: value for name, value in os.environ.items() if name != "FINALITY_HTTP"}
 
 
 class _Kept:
-    """A supervised service.
-
-    `due` is when it is restarted, or 0 while it runs. `again` means that it was requested again while it was running,
-    and perhaps about to exit.
-    """
+    """A supervised service. `due` is when it is restarted, or 0 while it runs."""
 
     def __init__(self, process: ServerProcess, words: list[str]) -> None:
         self.process = process
         self.words = words
         self.due = 0.0
-        self.again = False
         self.pause_s = _AGAIN_S
 
 
@@ -51,41 +46,28 @@ class Services:
         self._voters = voters
         self._kept: dict[str, _Kept] = {}
         self._down: set[str] = set()
-        self._made = 0
 
     def begin(self, site: str) -> None:
-        """Start a site's voters, and one process for its notifications and actions."""
+        """Start a site's services. Each has its own process, so that a scenario can kill or pause it alone."""
         for voter in self._voters:
-            self.run(site, "reconciler", "--replica", voter)
+            self._run(site, "reconciler", "run", "reconciler", "--follow-role", "--replica", voter)
+        for service in ("ingest", "copier"):
+            self._run(site, service, "run", service, "--follow-role")
         index = str(self._place.folder / f"{site}.sqlite")
-        self.run(site, "validator", "--only", "projector,validator,executor", "--index", index)
+        self._run(site, "validator", "serve", "--only", "projector,validator,executor", "--index", index)
 
-    def run(self, site: str, service: str, *words: str) -> None:
-        """Start and supervise a service, unless it is already supervised."""
-        service = "reconciler" if service == "standby" else service  # Both names run the same program.
-        full = [*(("serve",) if service == "validator" else ("run", service)), "--site", site, *words]
-        name = f"{site}.{service}"
-        for there in self._kept.values():
-            if there.words == full:
-                there.again = True
-                if there.process.pid is None and site not in self._down:
-                    self._launch(there)
-                return
-        self._made += 1
-        kept = _Kept(ServerProcess(f"{name}.{self._made}", self._place.folder), full)
-        self._kept[kept.process.name] = kept
-        if site not in self._down:
-            self._launch(kept)
+    def _run(self, site: str, service: str, *words: str) -> None:
+        process = ServerProcess(f"{site}.{service}.{len(self._kept) + 1}", self._place.folder)
+        self._kept[process.name] = _Kept(process, [*words, "--site", site])
+        self._launch(self._kept[process.name])
 
     def tend(self) -> None:
-        """Restart failed services after a backoff, and drop those that exited cleanly."""
+        """Restart the services that have exited, after a backoff."""
         now = time.monotonic()
-        for name, kept in list(self._kept.items()):
+        for name, kept in self._kept.items():
             if name.partition(".")[0] in self._down or kept.process.pid is not None:
                 continue
-            if kept.process.exit_code == 0 and not kept.again:
-                del self._kept[name]
-            elif not kept.due:
+            if not kept.due:
                 kept.due = now + kept.pause_s
                 kept.pause_s = min(2 * kept.pause_s, _LONGEST_S)
             elif now >= kept.due:
@@ -109,10 +91,10 @@ class Services:
             if f"{name}.".startswith(f"{what}.") and kept.process.pid is None:
                 self._launch(kept)
 
-    def stop(self, what: str = "") -> None:
-        """Send SIGTERM to all processes, or to those of one site or service, and stop supervising them."""
-        names = [name for name in self._kept if not what or f"{name}.".startswith(f"{what}.")]
-        processes = [self._kept.pop(name).process for name in names]
+    def stop(self) -> None:
+        """Send SIGTERM to all processes, and stop supervising them."""
+        processes = [kept.process for kept in self._kept.values()]
+        self._kept.clear()
         for process in processes:
             process.resume()
         for process in processes:
@@ -124,7 +106,6 @@ class Services:
 
     def _launch(self, kept: _Kept) -> None:
         kept.due = 0.0
-        kept.again = False
         site = kept.process.name.partition(".")[0]
         command = [sys.executable, "-m", "finality", "--config", str(self._place.config_at(site)), *kept.words]
         kept.process.launch(command, _environment(), Path.cwd())

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import gzip
 import json
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from hashlib import sha256
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -21,7 +21,7 @@ from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import describe, end_offsets, read_to_end
 from finality.kafka.setup.whole_namespace import topic_names
 
-_KINDS = ("control", "input", "log", "raw")
+_KINDS = ("control", "input", "log", "raw", "outcomes")
 _encoder = msgspec.json.Encoder()
 
 
@@ -65,16 +65,21 @@ def keep_topics(settings: KafkaSettings, names: Names, folder: Path) -> dict[str
         short = topic.removeprefix(prefix)
         if short.partition(".")[0] not in _KINDS:
             continue
-        ends = end_offsets(settings, topic)
+        ends = end_offsets(settings, topic, isolation="read_committed")
         ids[short] = describe(settings, topic)[0]
         if any(ends.values()):
-            write_rows(folder / f"{short}.ndjson.gz", _rows_of(settings, topic, ends))
+            write_rows(folder / f"{short}.ndjson.gz", committed_rows(settings, topic, {}, ends))
     return ids
 
 
-def _rows_of(settings: KafkaSettings, topic: str, ends: dict[int, int]) -> Iterator[Any]:
+def committed_rows(
+    settings: KafkaSettings, topic: str, starts: Mapping[int, int], ends: Mapping[int, int]
+) -> Iterator[Any]:
+    """Yield the rows of a topic's committed records up to `ends`, from `starts` or else from offset 0."""
     for partition, end in sorted(ends.items()):
-        yield from map(row_of, read_to_end(settings, topic, partition, upto=end) if end else ())
+        start = starts.get(partition, 0)
+        if start < end:
+            yield from map(row_of, read_to_end(settings, topic, partition, start, "read_committed", upto=end))
 
 
 def hashes_of(folder: Path) -> dict[str, str]:

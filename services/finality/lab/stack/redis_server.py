@@ -22,7 +22,7 @@ from finality.lab.stack.credentials import password_of
 from finality.lab.stack.ready import await_all, pings
 from finality.lab.stack.server_process import ServerProcess
 from finality.lab.stack.stack_plan import write_file
-from finality.lab.stack.tcp_ports import HOST
+from finality.lab.stack.tcp_ports import HOST, choose_ports
 
 _LOAD_S = 60.0
 _LOAD_FAILED = re.compile(r"error loading the DB|error in RDB reading|Corrupt\w* RDB|RDB CRC error", re.IGNORECASE)
@@ -72,12 +72,13 @@ def _runs(program: Path) -> bool:
 class RedisServer(ServerProcess):
     """A stack's Redis server. It inherits `kill`, `stop`, `pause` and `resume`, and `start` waits for PONG."""
 
-    def __init__(self, port: int, home: Path, program: Path) -> None:
-        super().__init__("redis", home)
+    def __init__(self, port: int, home: Path, program: Path, name: str = "redis") -> None:
+        super().__init__(name, home)
         self.port = port
         self.url = f"redis://{HOST}:{port}/0"
-        self._data = home / "data" / "redis"
-        self._settings = home / "config" / "redis.conf"
+        self._data = home / "data" / name
+        self._settings = home / "config" / f"{name}.conf"
+        self._stack_home = home
         self._program = program
         self._password = password_of(home)
 
@@ -115,6 +116,12 @@ class RedisServer(ServerProcess):
             return
         self.begin()
         self._await_ready(deadline_s, progress)
+
+    def start_another(self, purpose: str) -> RedisServer:
+        """Start a further server on a free port. It belongs to the same stack, and stops with it."""
+        server = RedisServer(choose_ports(1)[0], self._stack_home, self._program, f"redis-{purpose}")
+        server.start()
+        return server
 
     def _await_ready(self, deadline_s: float, progress: Callable[[str], None]) -> None:
         await_all({self.name: (self, lambda: pings(self.url, self._password))}, deadline_s, progress)

@@ -17,6 +17,7 @@ from finality.verify.drill_report.read_report_folder import MAX_REPORT_BYTES, Fo
 _TAG = b"finality/drill/1"
 _SHOWN = 100  # the most differences that are listed
 _STATED = {"format", "id", "scenario", "version", "key", "ground", "files"}  # not derivable from raw records
+_SINCE_FORMAT_3 = {"pause_ms", "unexpected_takeovers"}
 _COMPUTED = {
     *(
         "began",
@@ -70,10 +71,11 @@ def _read(path: Path, packed: bytes) -> dict[str, Any]:
         report = json.loads(packed)
     except ValueError, RecursionError:
         raise UsageError(f"{path} is not valid JSON") from None
-    if not isinstance(report, dict) or report.get("format") not in (1, 2):
-        raise UsageError(f"{path} is not a drill report in format 1 or 2")
-    if report.keys() != _STATED | _COMPUTED:
-        names = ", ".join(sorted(map(repr, report.keys() ^ (_STATED | _COMPUTED)))[:5])
+    if not isinstance(report, dict) or report.get("format") not in (1, 2, 3):
+        raise UsageError(f"{path} is not a drill report in format 1, 2 or 3")
+    members = _STATED | _COMPUTED | (_SINCE_FORMAT_3 if report["format"] == 3 else set())
+    if report.keys() != members:
+        names = ", ".join(sorted(map(repr, report.keys() ^ members))[:5])
         raise UsageError(f"{path} is not a drill report: these keys are missing or unexpected: {names:.200}")
     goals = report["goals"]
     files = report["files"]

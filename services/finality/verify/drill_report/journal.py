@@ -20,6 +20,7 @@ class Journal:
 
     - `began` and `ended` are in ms since 1970. `events` lists the injected faults and their repairs.
     - `faults` has the time and the site of each fault, and `commands` the start and the target of each takeover.
+    - `awaited` has the target and the epoch of each expected automatic failover. `load_ended` is in ms, or None.
     - `ids` has the topic IDs by (site, topic).
     - `real` is true if the drill ran in the real namespace, where the epochs up to `epoch` predate it.
     - `since` has, by site, the state at which each partition's records start. `positions` has only its input positions.
@@ -32,6 +33,8 @@ class Journal:
         self.events: list[dict[str, Any]] = []
         self.faults: list[tuple[int, str]] = []
         self.commands: list[tuple[int, str]] = []
+        self.awaited: list[tuple[str, int]] = []
+        self.load_ended: int | None = None
         self.ids: dict[tuple[str, str], str] = {}
         self.witnessed = Witnessed()
         self.clean = True
@@ -71,6 +74,10 @@ class Journal:
             self.epoch = _whole(line.get("epoch", 1))
         elif what in ("takeover", "failback"):
             self.commands.append((at, line["to"]))
+        elif what == "await-failover":
+            self.awaited.append((line["to"], _whole(line["epoch"])))
+        elif what == "load-ended":
+            self.load_ended = at
         elif what == "since":
             self.since[line["site"]] = line["partitions"]
             self.positions[line["site"]] = [_whole(row["input"]["position"]) for row in line["partitions"]]

@@ -15,10 +15,12 @@ from finality.verify.drill_report.active_site_history import Commands, Home, Tak
 from finality.verify.drill_report.compare_consumer import ConsumerTable
 from finality.verify.drill_report.compare_outcomes import Jobs
 from finality.verify.drill_report.journal import JOURNAL, Journal
+from finality.verify.drill_report.outcome_flow import FreshRuns, Published, longest_gap
 from finality.verify.drill_report.read_report_folder import Folder
 from finality.verify.drill_report.read_site_logs import Partition, Site
-from finality.verify.drill_report.read_topic_dumps import Record, Stream, records
+from finality.verify.drill_report.read_topic_dumps import Place, Record, Stream, records
 from finality.verify.drill_report.start_positions import Since, since_of
+from finality.verify.drill_report.takeover_start import SOURCE_FILE, Start, fresh_offsets, start_of
 from finality.verify.refold import Refold
 from finality.verify.refold.commands import LARGEST
 from finality.verify.refold.validate_certified_log import LogWalk
@@ -27,23 +29,23 @@ _OF_TAKEOVERS = (
     *("fault_ms", "led_ms", "certified_ms", "missed", "missed_ms", "unread"),
     *("recovery_ms", "stranded", "stranded_ms"),  # Format 1 lacks these.
 )
-_COUNTS = ("lost", "doubled", "wrong")  # The last one needs a load with known outcomes.
+_COUNTS = ("unexpected_takeovers", "lost", "doubled", "wrong")  # The last one needs a load with known outcomes.
 _TRUTHS = ("equal", "untouched", "clean")
 _TOPIC = re.compile(r"raw/([^/]+)/(?:input|log)(?:\.g([1-9][0-9]{0,8}))?\.ndjson\.gz")
-_SOURCE = re.compile(r"raw/([^/]+)/(raw\.[^/]+)\.ndjson\.gz")
 
 
-def compute(folder: Folder, goals: Sequence[Mapping[str, Any]], report_format: int = 2) -> dict[str, Any]:
+def compute(folder: Folder, goals: Sequence[Mapping[str, Any]], report_format: int = 3) -> dict[str, Any]:
     """Return the recomputed measurements, as the report's format defines them.
 
     `goals` are the report's goals, each with `figure` and `wanted`.
     """
-    measure = _takeover_of_format_1 if report_format == 1 else _takeover
     journal = Journal(folder)
     commands = Commands(folder)
     jobs = Jobs()
     consumer = ConsumerTable(folder, journal)
-    sites = read_sites(folder, commands, journal, jobs, consumer)
+    orders = [row for row in commands.takeovers if row.epoch > journal.epoch]
+    starts = [start_of(order, journal) for order in orders] if report_format == 3 else []
+    sites = read_sites(folder, commands, journal, jobs, consumer, fresh_offsets(folder, journal, starts))
     sources = Sources(folder, commands, journal, sites)
     jobs.judge(folder)
     leads = sites.get(commands.leads)
@@ -54,7 +56,6 @@ def compute(folder: Folder, goals: Sequence[Mapping[str, Any]], report_format: i
         "ended": journal.ended,
         "trouble": journal.trouble,
         "events": journal.events,
-        "takeovers": [measure(row, journal, sites, sources) for row in commands.takeovers if row.epoch > journal.epoch],
         "leads": {"site": commands.leads[0], "generation": commands.leads[1]},
         "load": {"records": sources.count, "jobs": jobs.known},
         "lost": sources.lost,
@@ -68,29 +69,93 @@ def compute(folder: Folder, goals: Sequence[Mapping[str, Any]], report_format: i
         "untouched": journal.untouched,
         "clean": journal.clean,
     }
+    if report_format == 3:
+        found |= _takeovers(folder, commands, journal, starts, sites, sources)
+    else:
+        measure = _takeover_of_format_1 if report_format == 1 else _takeover_of_format_2
+        found["takeovers"] = [measure(order, journal, sites, sources) for order in orders]
+    counts = [name for name in _COUNTS if name in found and not (name == "wrong" and journal.real)]
     log_starts = [partition.first_index for partition in leads.partitions] if leads and has_log else []
     witnessed = journal.witnessed.results() | consumer.results(log_starts)
-    found["goals"] = _goals(goals, found, _COUNTS[: 2 if journal.real else 3], witnessed)
+    found["goals"] = _goals(goals, found, counts, witnessed)
     met = all(goal["met"] for goal in found["goals"])
     found["verdict"] = "broken" if journal.trouble else "met" if met else "missed"
     return found
 
 
-def _takeover(order: Takeover, journal: Journal, sites: Mapping[Home, Site], sources: Sources) -> dict[str, Any]:
-    """Measure a takeover from the start of its command. Its times are unknown if the journal has no such command."""
-    is_forced = order.is_forced
-    started_at = _greatest(at for at, to in journal.commands if to == order.new[0] and order.since < at <= order.at)
-    found = _measured_from(started_at, order, sites, sources)
-    faults = [at for at, site in journal.faults if site != order.new[0] and order.since < at <= order.at]
-    if found["led_ms"] is None or (is_forced and any(row["certified_ms"] is None for row in found["partitions"])):
-        found["certified_ms"] = None
-    fault_ms = started_at - faults[0] if started_at is not None and faults else None
+def _takeovers(
+    folder: Folder,
+    commands: Commands,
+    journal: Journal,
+    starts: Sequence[Start],
+    sites: Mapping[Home, Site],
+    sources: Sources,
+) -> dict[str, Any]:
+    """Return the takeovers of format 3, whose recovery ends with published outcomes, and the figures about them all."""
+    outputs = {}
+    for home, site in sites.items():
+        firsts = [(number, one.fresh.found) for number, one in enumerate(site.partitions)]
+        wanted = {(number, epoch): first for number, found in firsts for epoch, first in found.items()}
+        outputs[home] = Published(folder, home, wanted)
+    rows = [_takeover(start, sites, sources, outputs) for start in starts]
+    pauses = [row["pause_ms"] for row in rows if row["kind"] == "planned"]
+    active = outputs.get(commands.leads)
+    if not rows and active is not None and active.is_known and journal.faults and journal.load_ended is not None:
+        span = (journal.faults[0][0], journal.load_ended)
+        pauses = [longest_gap(active.times.get((number, 1), ()), *span) for number in range(commands.partitions)]
+    return {
+        "takeovers": rows,
+        "unexpected_takeovers": [start.by for start in starts].count(None),
+        "pause_ms": None if None in pauses else _greatest(pauses),
+    }
+
+
+def _takeover(
+    start: Start, sites: Mapping[Home, Site], sources: Sources, outputs: Mapping[Home, Published]
+) -> dict[str, Any]:
+    order = start.order
+    found = _until_certified(start, sites, sources)
+    old = outputs.get(order.old)
+    pauses = []
+    for row in found["partitions"]:
+        new = outputs[order.new]
+        key = (row["partition"], order.epoch)
+        at = new.first_at.get(key)
+        row["published_ms"] = None if at is None else at - start.at
+        if at is not None and old is not None and old.is_known and not order.is_forced:
+            times = [*old.times.get((row["partition"], order.epoch - 1), ()), *new.times[key]]
+            pauses.append(longest_gap(times, start.at, at))
+    published = [row["published_ms"] for row in found["partitions"]]
+    published_ms = None if None in published else _greatest(published)
     return {
         **found,
-        "command_at": order.at if started_at is None else started_at,
+        "started_by": start.by,
+        "published_ms": published_ms,
+        "recovery_ms": _total(start.fault_ms or 0, published_ms),
+        "pause_ms": None if published_ms is None else _greatest(pauses),
+    }
+
+
+def _takeover_of_format_2(
+    order: Takeover, journal: Journal, sites: Mapping[Home, Site], sources: Sources
+) -> dict[str, Any]:
+    """Measure a takeover as format 2 does, whose recovery time ends with the first certified entries."""
+    found = _until_certified(start_of(order, journal), sites, sources)
+    return {**found, "recovery_ms": _total(found["fault_ms"] or 0, found["certified_ms"])}
+
+
+def _until_certified(start: Start, sites: Mapping[Home, Site], sources: Sources) -> dict[str, Any]:
+    """Return the measurements that formats 2 and 3 share. The times of an unexpected takeover are unknown."""
+    order = start.order
+    is_forced = order.is_forced
+    found = _measured_from(start.at if start.by else None, order, sites, sources)
+    if found["led_ms"] is None or (is_forced and any(row["certified_ms"] is None for row in found["partitions"])):
+        found["certified_ms"] = None
+    return {
+        **found,
+        "command_at": start.at,
         "epoch_at": order.at,
-        "fault_ms": fault_ms,
-        "recovery_ms": _total(fault_ms or 0, found["certified_ms"]),
+        "fault_ms": start.fault_ms,
         "stranded": _total(found["missed"], found["unread"] if is_forced else 0),
         "stranded_ms": _total(found["missed_ms"], sources.unread_ms(order.epoch) if is_forced else 0),
     }
@@ -108,7 +173,7 @@ def _takeover_of_format_1(
 def _measured_from(
     start_at: int | None, order: Takeover, sites: Mapping[Home, Site], sources: Sources
 ) -> dict[str, Any]:
-    """Return the measurements that both formats share, with times that count from `start_at`."""
+    """Return the measurements that all formats share, with times that count from `start_at`."""
     old = sites.get(order.old)
     new = sites.get(order.new)
     rows = []
@@ -218,7 +283,7 @@ def _value(figure: str, figures: Mapping[str, Any]) -> int | None:
     if figure in _OF_TAKEOVERS:
         values = [row.get(figure) for row in figures["takeovers"]]
         return None if None in values and figure != "fault_ms" else _greatest(values)
-    value = figures[figure] if figure in (*_COUNTS, *_TRUTHS) else None
+    value = figures.get(figure) if figure in (*_COUNTS, *_TRUTHS, "pause_ms") else None
     return int(not value) if isinstance(value, bool) else value
 
 
@@ -228,9 +293,17 @@ def site_names(folder: Folder) -> list[str]:
 
 
 def read_sites(
-    folder: Folder, commands: Commands, journal: Journal, jobs: Jobs, consumer: ConsumerTable | None = None
+    folder: Folder,
+    commands: Commands,
+    journal: Journal,
+    jobs: Jobs,
+    consumer: ConsumerTable | None = None,
+    fresh: Mapping[int, Mapping[Place, int]] | None = None,
 ) -> dict[Home, Site]:
-    """Read every generation of every site, and pass the final active site's entries to `jobs` and `consumer`."""
+    """Read every generation of every site, and pass the final active site's entries to `jobs` and `consumer`.
+
+    `fresh` has the source offsets for `FreshRuns`.
+    """
     if not commands.genesis:
         return {}
     matches = filter(None, map(_TOPIC.fullmatch, folder.files))
@@ -250,8 +323,13 @@ def read_sites(
             refolds = (Refold(commands.genesis, number, *home) for number in range(commands.partitions))
         for number, refold in enumerate(refolds):
             start = since[number] if since else None
+            own = {
+                row.epoch: fresh[row.epoch]
+                for row in commands.takeovers
+                if fresh and row.epoch in fresh and row.new == home
+            }
             partition = Partition(
-                site, number, refold, jobs.take if leads else None, start, consumer if leads else None
+                site, number, refold, jobs.take if leads else None, start, consumer if leads else None, FreshRuns(own)
             )
             partition.read(*[stream.of(number) for stream in streams])
             site.partitions.append(partition)
@@ -289,7 +367,7 @@ class Sources:
         self.unread: dict[int, int | None] = {row.epoch: 0 if row.old in inputs else None for row in commands.takeovers}
         self._unread_times: dict[int, tuple[int, int]] = {}  # the oldest and the newest timestamp, by epoch
         for name in sorted(folder.files) if commands.genesis else ():
-            match = _SOURCE.fullmatch(name)
+            match = SOURCE_FILE.fullmatch(name)
             if match is None:
                 continue
             topic = journal.ids.get((match[1], match[2]))

@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterator
 from finality.core.errors import UsageError
 from finality.verify.drill_report.active_site_history import Home
 from finality.verify.drill_report.compare_consumer import ConsumerTable
+from finality.verify.drill_report.outcome_flow import FreshRuns
 from finality.verify.drill_report.read_topic_dumps import Place, Record, places_of
 from finality.verify.drill_report.start_positions import Since
 from finality.verify.refold import Refold
@@ -86,7 +87,7 @@ class Partition:
 
     `refold` receives the same records, and `take` and `consumer` each certified entry. `since` is the state at which
     the records start. `led` and `certified` have, by epoch, the timestamps of the first LEADER record and block that
-    this site wrote itself. `is_equal` is true if the log matches its input.
+    this site wrote itself. `is_equal` is true if the log matches its input. `fresh` receives the events and blocks.
     """
 
     def __init__(
@@ -97,7 +98,9 @@ class Partition:
         take: TakeEntry | None = None,
         since: Since | None = None,
         consumer: ConsumerTable | None = None,
+        fresh: FreshRuns | None = None,
     ) -> None:
+        self.fresh = fresh or FreshRuns({})
         self._site = site
         self._refold = refold
         self._take = take
@@ -119,9 +122,11 @@ class Partition:
         """Process all records of the input and the log."""
         for record in log:
             known = self.log.index
-            self._read_log(record)
+            epoch = self.log.epoch
+            rows = self._read_log(record)
             while self.input.position < self.log.position and (other := next(inputs, None)) is not None:
                 self._read_input(other)
+            self.fresh.take_block(epoch, rows)
             if self._refold is None and self.log.index > known:
                 self.is_equal = self.is_equal and self._input_chain.at(self.log.position) == self.log.input_chain
         for record in inputs:
@@ -149,21 +154,23 @@ class Partition:
         self._input_chain.add(self.input.chain)
         sources = places_of(record.value, carried)
         self._sourced.append(len(sources))
+        self.fresh.take_events(self.input.epoch, self.input.position, record.value or b"", sources)
         for place, offset in sources:
             self._site.places.setdefault(place, array("q")).append(offset)
         if kind in (b"event", b"pack") and len(carried) == len(record.headers):
             count = len(sources) if kind == b"pack" else 1
             self._site.events[(record.timestamp - self._site.began) // 1_000] += count
 
-    def _read_log(self, record: Record) -> None:
+    def _read_log(self, record: Record) -> list[LogRow]:
+        """Process a log record, and return the entries that it certifies."""
         if self._refold is not None:
             self._refold.feed_log(record.value, record.headers)
         copies = [content for name, content in record.headers if name == "fn-copy"]
         if any(copy_position(content) != self._log_records + 1 for content in copies):
-            return
+            return []
         answer = accept_log(record.value, self.log, self._site.home, bool(copies))
         if isinstance(answer, str):
-            return
+            return []
         before = self.log
         (self.log, rows) = answer
         self._log_records += 1
@@ -175,6 +182,7 @@ class Partition:
                 self._consumer.take(self._number, row.index, row.entry)
         if not copies:
             self._note(before.epoch, record.timestamp, rows)
+        return rows
 
     def _note(self, epoch: int, timestamp: int, rows: list[LogRow]) -> None:
         """Record when this site first elected a leader or certified a block in an epoch, given a log record that it

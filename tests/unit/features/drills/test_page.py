@@ -117,7 +117,9 @@ def test_a_lone_surrogate_does_not_break_the_page() -> None:
 
 
 def test_missing_measurements_are_shown_as_unknown() -> None:
-    unknown = dict.fromkeys(("certified_ms", "led_ms", "missed", "missed_ms", "unread", "stranded", "stranded_ms"))
+    unknown = dict.fromkeys(
+        ("published_ms", "certified_ms", "led_ms", "missed", "missed_ms", "unread", "stranded", "stranded_ms")
+    )
     figures = dict.fromkeys(("lost", "doubled", "wrong", "equal"))
     said = Read(page_of(report(takeovers=[takeover(**unknown)], **figures))).text()
     assert "Recovery time unknown: the records do not show when every partition got a leader" in _spaced(said)
@@ -131,16 +133,29 @@ def test_missing_measurements_are_shown_as_unknown() -> None:
 
 
 def _spaced(text: str) -> str:
-    return re.sub(r"(time|command|entry|recorded)(unknown|\d)", r"\1 \2", text)
+    return re.sub(r"(time|command|entry|recorded|outcomes|decision)(unknown|\d)", r"\1 \2", text)
 
 
 def test_the_page_gives_the_whole_recovery_time_and_point_and_blames_no_operator() -> None:
     said = _spaced(PAGES["met"].text("table"))
-    assert "Recovery time 9.377 s" in said
+    assert "Recovery time 10.257 s" in said
     assert "From the fault to the start of the command 8.25 s" in said
     assert "start-up and checks until the epoch was recorded 250 ms" in said
     assert "east → west149465 ms13217" in said
     assert "Operator" not in said
+
+
+def test_the_page_gives_the_pause_and_says_who_started_a_failover():
+    assert "Longest pause of outcomes 1.45 s" in _spaced(PAGES["there and back twice"].text("table"))
+    assert "Longest pause" not in PAGES["met"].text("table")
+    assert "The longest pause of outcomes after the first fault was 640 ms." in PAGES["no takeover"].text()
+    assert "From the fault to the standby's decision 8.25 s" in _spaced(PAGES["automatic"].text("table"))
+
+
+def test_the_page_names_the_clusters_and_who_ran_the_drill():
+    assert "Run byada@laptop" in PAGES["met"].text("header")
+    assert "easteast:9092id-eastredis://east/0" in PAGES["met"].text("table")
+    assert "The witness was redis://north/0." in PAGES["met"].text()
 
 
 @pytest.mark.parametrize(

@@ -12,13 +12,27 @@ from support.command import faults_of, finality
 
 
 def report(
-    folder: Path, number: int, certified: int | None, missed: int = 0, name: str = "planned", *, real: bool = False
+    folder: Path,
+    number: int,
+    certified: int | None,
+    missed: int = 0,
+    name: str = "planned",
+    *,
+    real: bool = False,
+    rate: int = 500,
+    report_format: int = 3,
 ) -> None:
     path = folder / f"{number:03}-{name}"
     path.mkdir(parents=True)
     rows = [{"certified_ms": certified, "missed": missed}, {"certified_ms": 1, "missed": 0}]
     takeovers = [{**row, "recovery_ms": row["certified_ms"], "stranded": row["missed"]} for row in rows]
-    document = {"began": number, "scenario": {"name": name}, "verdict": "met", "takeovers": takeovers}
+    document = {
+        "began": number,
+        "scenario": {"name": name, "rate": rate},
+        "format": report_format,
+        "verdict": "met",
+        "takeovers": takeovers,
+    }
     document["ground"] = {"real": real}
     (path / "report.json").write_text(json.dumps(document))
 
@@ -43,16 +57,30 @@ def test_real_drills_are_compared_with_real_ones_only(tmp_path: Path) -> None:
     ]
 
 
-@pytest.mark.parametrize(
-    ("kind", "fault_ms", "recovery_ms", "stranded"), [("forced", 17_839, 18_270, 280), ("planned", None, None, 3)]
-)
-def test_understated_figures_of_format_1_are_not_listed(tmp_path, kind, fault_ms, recovery_ms, stranded):
+def test_drills_at_different_rates_are_not_compared(tmp_path):
+    for number, (certified, rate) in enumerate([(100, 200), (900, 5_000)]):
+        report(tmp_path, number, certified, rate=rate)
+    assert [row["worse"] for row in past_drills(tmp_path)] == [[], []]
+
+
+def test_the_recovery_time_of_format_2_is_neither_listed_nor_compared(tmp_path):
+    report(tmp_path, 1, 100, report_format=2)
+    report(tmp_path, 2, 900)
+    old, new = past_drills(tmp_path)
+    assert old["recovery_ms"] is None
+    assert new["recovery_ms"] == 900
+    assert new["worse"] == ["certified_ms"]
+    assert "their recovery time is unknown" in finality("drills", "list", "--out", tmp_path, folder=tmp_path).err
+
+
+@pytest.mark.parametrize(("kind", "fault_ms", "stranded"), [("forced", 17_839, 280), ("planned", None, 3)])
+def test_understated_figures_of_format_1_are_not_listed(tmp_path, kind, fault_ms, stranded):
     report(tmp_path, 1, 431)
     (path,) = tmp_path.glob("*/report.json")
     takeover = {"kind": kind, "fault_ms": fault_ms, "certified_ms": 431, "missed": 3, "unread": 277}
     path.write_text(json.dumps(json.loads(path.read_text()) | {"format": 1, "takeovers": [takeover]}))
     (row,) = past_drills(tmp_path)
-    assert row["recovery_ms"] == recovery_ms
+    assert row["recovery_ms"] is None
     assert row["stranded"] == stranded
     assert row["certified_ms"] is None
 

@@ -5,23 +5,48 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from finality.core.errors import UsageError
-from finality.features.drills.scenario import read_scenario, shipped
+from finality.features.drills.scenario import MAX_RATE, MOVES, read_scenario, shipped
+from support.command import finality
 
 
 @pytest.mark.parametrize("name", shipped())
-def test_every_shipped_scenario_loads_and_switches_sites(name: str) -> None:
+def test_every_shipped_scenario_limits_the_recovery_or_else_the_pause(name):
     found = read_scenario(name)
+    goals = found.scenario.goals
     assert found.name == name
-    assert any(step.do in ("takeover", "failback") for step in found.scenario.steps)
+    if any(step.do in MOVES for step in found.scenario.steps):
+        assert None not in (goals.recovery_ms, goals.stranded)
+    else:
+        assert goals.pause_ms < 10_000  # A site that loses its backing would pause for longer.
 
 
-@pytest.mark.parametrize("name", shipped())
-def test_every_shipped_scenario_limits_the_recovery_time_and_point(name: str) -> None:
-    goals = read_scenario(name).scenario.goals
-    assert goals.recovery_ms is not None
-    assert goals.stranded is not None
+@pytest.mark.parametrize("name", ["site-lost", "site-cut-off", "link-lost", "witness-lost"])
+def test_the_scenarios_of_the_automatic_failover_give_no_command(name):
+    scenario = read_scenario(name).scenario
+    assert scenario.automatic_failover
+    assert {step.do for step in scenario.steps}.isdisjoint(("takeover", "failback"))
+
+
+def test_a_rate_replaces_only_the_scenarios_own():
+    own = read_scenario("planned").scenario
+    assert read_scenario("planned", 70).scenario == replace(own, rate=70)
+
+
+@pytest.mark.parametrize(
+    ("options", "line"),
+    [
+        (("--stack", "--rate", 0), "--rate"),
+        (("--stack", "--rate", MAX_RATE + 1), f"{MAX_RATE}"),
+        (("--for-real", "--rate", 5), "sends no load; omit --rate"),
+    ],
+)
+def test_an_unusable_rate_is_rejected(tmp_path, options, line):
+    done = finality("drills", "run", "planned", *options, folder=tmp_path)
+    assert done.code == 2
+    assert line in done.err
 
 
 @pytest.mark.parametrize(
@@ -34,7 +59,11 @@ def test_every_shipped_scenario_limits_the_recovery_time_and_point(name: str) ->
         ("- {do: takeover, wait: 2h}", ":1: steps: take 7,200 s; a drill may take at most 3,600 s"),
         ("- {do: takeover, wait: 5}", ":4: steps[0].wait: 5 is not a string; add a unit, as in 5s"),
         ("- {do: takeover, what: dr}", ":4: steps[0]: takeover to 'dr'; write what: first, or what: second"),
-        ("- {do: cut, what: first}\n- {do: takeover}", ":4: steps[0]: needs no 'what'"),
+        ("- {do: heal, what: first}\n- {do: takeover}", ":4: steps[0]: needs no 'what'"),
+        ("- {do: cut, what: first}\n- {do: takeover}", ":4: steps[0]: cut first needs a witness; add automatic_"),
+        ("- {do: kill, what: witness}\n- {do: takeover}", ":4: steps[0]: kill witness needs a witness"),
+        ("- {do: await-failover}", ":4: steps[0]: await-failover needs a witness"),
+        ("- {do: heal}\nautomatic_failover: true", ":1: steps: contain no fault and no takeover"),
     ],
 )
 def test_an_invalid_step_is_reported_with_its_line(tmp_path: Path, steps: str, line: str) -> None:

@@ -49,12 +49,32 @@ def test_valid_report_is_accepted(whole: tuple[DrillFolder, dict[str, Any]]) -> 
     schema = json.loads((ROOT / "schemas" / "drill-report.json").read_text("utf-8"))
     assert [str(fault) for fault in jsonschema_rs.validator_for(schema).iter_errors(report)] == []
     document = check_report(folder.path, SIGNER.key)
-    expected = {"ok": True, "report": report["id"], "format": 2, "verdict": "met", "key": SIGNER.key, "differences": []}
+    expected = {"ok": True, "report": report["id"], "format": 3, "verdict": "met", "key": SIGNER.key, "differences": []}
     assert document == expected
 
 
+def in_format_2(report):
+    """Return the report that release 1.3 wrote for the same drill."""
+    report = deepcopy(report) | {"format": 2}
+    del report["pause_ms"], report["unexpected_takeovers"]
+    report["goals"] = [row for row in report["goals"] if row["figure"] != "unexpected_takeovers"]
+    for row, recovery_ms in zip(report["takeovers"], (920, 780), strict=True):
+        del row["started_by"], row["pause_ms"], row["published_ms"], row["partitions"][0]["published_ms"]
+        row["recovery_ms"] = recovery_ms
+    return report
+
+
+def test_report_of_format_2_is_checked_by_its_own_rules_and_gets_a_warning(whole, mine):
+    report = mine.sign(in_format_2(whole[1]))
+    done = finality("drills", "verify", mine.path, "--key", SIGNER.key, folder=mine.path)
+    assert done.code == 0, done
+    assert "before outcomes were published" in done.err
+    mine.sign(report | {"format": 3, "pause_ms": None, "unexpected_takeovers": 0})
+    assert "takeovers[0].recovery_ms" in named(mine)
+
+
 def test_report_of_format_1_is_checked_by_its_own_rules_and_gets_a_warning(whole, mine):
-    report = deepcopy(whole[1]) | {"format": 1}
+    report = in_format_2(whole[1]) | {"format": 1}
     for row, times in zip(report["takeovers"], ((10, 900, 910), (None, 710, 720)), strict=True):
         row["command_at"] = row.pop("epoch_at")
         del row["recovery_ms"], row["stranded"], row["stranded_ms"]
@@ -127,13 +147,13 @@ def test_mandatory_goal_cannot_be_lowered_or_omitted(
     whole: tuple[DrillFolder, dict[str, Any]], mine: DrillFolder
 ) -> None:
     report = deepcopy(whole[1])
-    assert report["goals"][2]["figure"] == "lost"
+    assert report["goals"][2]["figure"] == "unexpected_takeovers"
     report["goals"][2]["wanted"] = 7
     mine.sign(report)
     assert named(mine) == ["goals[2].wanted"]
     report["goals"][2:3] = []
     mine.sign(report)
-    assert "goals[7]" in named(mine)
+    assert "goals[8]" in named(mine)
 
 
 def test_report_metadata_must_match_its_journal(whole: tuple[DrillFolder, dict[str, Any]], mine: DrillFolder) -> None:
@@ -147,7 +167,7 @@ def test_report_metadata_must_match_its_journal(whole: tuple[DrillFolder, dict[s
 
 def test_changed_byte_in_any_raw_file_is_reported_with_the_file_name(mine: DrillFolder) -> None:
     names = sorted(path.relative_to(mine.path).as_posix() for path in mine.path.glob("raw/**/*.*") if path.is_file())
-    assert len(names) == 11
+    assert len(names) == 14
     for name in names:
         path = mine.path / name
         sound = path.read_bytes()

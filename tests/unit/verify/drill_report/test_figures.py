@@ -101,7 +101,7 @@ def test_missing_site_leaves_dependent_metrics_unknown(drill: DrillFolder) -> No
         None,
         None,
         None,
-        2,
+        1,
     ]
     assert [back[name] for name in ("led_ms", "missed", "unread")] == [770, None, None]
     assert [there[name] for name in ("recovery_ms", "stranded", "stranded_ms")] == [None] * 3
@@ -136,7 +136,7 @@ def test_aborted_drill_is_evaluated_from_its_journal_alone(tmp_path: Path) -> No
     assert found["partitions"] == []
     assert [found[name] for name in ("lost", "doubled", "wrong", "equal")] == [None] * 4
     assert (found["untouched"], found["clean"]) == (False, False)
-    assert [row["met"] for row in found["goals"]] == [False] * 7
+    assert [row["met"] for row in found["goals"]] == [False, True, *[False] * 6]  # There was no unexpected takeover.
 
 
 def test_two_outcomes_count_as_duplicate_but_an_amendment_does_not() -> None:

@@ -53,7 +53,7 @@ def test_invalid_report_folder_is_rejected(mine: DrillFolder, tmp_path: Path) ->
         (b"", "is not valid JSON"),
         (b"[" * 100_000, "is not valid JSON"),
         (b"[]", "in format 1"),
-        (sound.replace(b'"format":2', b'"format":3'), "in format 1 or 2"),
+        (sound.replace(b'"format":3', b'"format":4'), "in format 1, 2 or 3"),
         (sound.replace(b'"lost":0,', b""), "'lost'"),
         (sound.replace(b'"lost":0,', b'"lost":0,"more":1,'), "'more'"),
         (sound.replace(b'"wanted":5', b'"wanted":"5"'), "'goals'"),

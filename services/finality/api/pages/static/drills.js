@@ -10,6 +10,7 @@ const HIGH = 120 // pixels
 
 const FIGURES = {
   recovery_ms: 'recovery time',
+  pause_ms: 'longest pause of outcomes',
   stranded: 'records only at the old site',
   fault_ms: 'time from the fault to the failover command',
   led_ms: 'time until every partition had a leader',
@@ -55,7 +56,7 @@ function draw(unsorted) {
   const rows = drills.map((drill) => [drill.id, [drill.report ? element('a', { href: drill.report }, time(drill.began)) : time(drill.began), users(drill.scenario), element('span', { class: drill.verdict === 'met' ? '' : 'bad' }, users(drill.verdict === 'missed' ? 'not met' : drill.verdict)), duration(drill.recovery_ms), count(drill.stranded), worse(drill)]])
   return [
     section('trend', 'Recovery time',
-      element('p', {}, 'The time from the fault, or from the start of a switchover, until the new site has certified an entry in every partition. The oldest drill is on the left.'),
+      element('p', {}, 'The time from the fault, or from the start of a switchover, until every partition has published the outcome of a run that was reported after that. The oldest drill is on the left. The time is unknown for a drill without a takeover, and for the reports of earlier releases.'),
       element('div', { class: 'near' }, [...new Set(drills.map((drill) => drill.scenario))].sort().map((name) => trend(name, drills))),
       legend()),
     section('all', 'All drills', table('Newest first', ['Started', 'Scenario', 'Targets', '#Recovery time', '#Records only at the old site', 'Regressions'], rows)),

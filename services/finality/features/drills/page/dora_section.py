@@ -31,7 +31,7 @@ _ROWS = [
         "Article 11(6): tests of continuity and recovery plans",
         "Test the plans at least once a year and after substantive changes to systems behind critical or important "
         "functions. All but microenterprises include switchovers to redundant facilities, and cyber-attacks.",
-        "One takeover test of Finality: its date, the injected faults, the goals and the results.",
+        "One test of Finality: its date, its clusters, who ran it, the injected faults, the goals and the results.",
         ("goals", "timeline", "recovery"),
         "Other systems and functions, cyber-attacks, the crisis communication plans, whether tests are frequent "
         "enough, and the review of the plans in the light of the results.",
@@ -110,7 +110,7 @@ def _limits(report: Mapping[str, Any]) -> list[str]:
     said = {
         "The drill was aborted, so it is not a completed test.": report["verdict"] == "broken",
         "The drill missed goals. The required follow-up is not part of this report.": report["verdict"] == "missed",
-        "No takeover was started, so no switchover was tested.": not report["takeovers"],
+        "No takeover happened, so none was tested.": not report["takeovers"],
         "It ran on local servers started for the drill, not on the production clusters.": ground["servers"] == "stack",
         "A killed site lost only Finality's services; its brokers kept running.": ground["killed"] == "services"
         and not ground["real"],

@@ -10,6 +10,8 @@ UNKNOWN = "unknown"
 _TIED = "\u00a0"  # a non-breaking space
 _NAMES = {
     "recovery_ms": "Recovery time",
+    "pause_ms": "Longest pause of outcomes",
+    "unexpected_takeovers": "Takeovers that the scenario did not expect",
     "stranded": "Records that only the old site had",
     "stranded_ms": "Time span of the records that only the old site had",
     "fault_ms": "Time from the fault to the command",
@@ -24,10 +26,10 @@ _NAMES = {
     "equal": "Both sites' logs and a second computation agree",
     "untouched": "Nothing outside the drill changed",
     "clean": "All of the drill's resources were removed",
-    "unnotified": "A failure during the failover was notified",
+    "unnotified": "A failure during the drill was notified",
     "not_rerun_once": "It was rerun once",
     "healthy_touched": "No healthy job was touched",
-    "notified_ms": "Time from the loss of the site to the notification",
+    "notified_ms": "Time from the fault to the notification",
     "consumer_missed": "Outcomes that a consumer missed",
     "consumer_extra": "Outcomes that it applied twice, or kept although withdrawn",
     "unready": "Both sites have all receivers and actions, and none is disabled",

@@ -19,22 +19,23 @@ def takeover_name(number: int, takeover: Mapping[str, Any]) -> list[Part]:
 def recovery(report: Mapping[str, Any]) -> Element:
     """Render the recovery section, with a group of rows for each takeover."""
     if not report["takeovers"]:
-        return section(
-            "recovery", "Recovery time", element("p", "No takeover was started, so no recovery time was measured.")
-        )
+        pause = f"The longest pause of outcomes after the first fault was {duration(report['pause_ms'])}."
+        said = element("p", "No takeover happened, so there is no recovery time. ", element("strong", pause))
+        return section("recovery", "Recovery time", said)
     groups = [_group(number, row) for number, row in enumerate(report["takeovers"], 1)]
     caption = element("caption", "Duration of each takeover")
     heads = element("tr", element("th", "Part", scope="col"), element("th", "Duration", scope="col", kind="number"))
     note = (
         "The recovery time runs from the fault, or without one from the start of the command, until every partition "
-        "with pending work has certified an entry. The drill starts the command itself, so add the time that people "
-        "need to notice a fault and to decide. In a switchover, the old site keeps working until the epoch is "
-        "recorded. All times are differences between timestamps in Kafka and in the drill's journal, so they are only "
-        "as accurate as the clocks that wrote them."
+        "has published the outcome of a run that was reported after that. In a switchover, the old site keeps working "
+        "until the epoch is recorded, so its pause is shorter. Both include the wait for a run to end. All times are "
+        "differences between timestamps in Kafka and in the drill's journal, so they are only as accurate as the "
+        "clocks that wrote them."
     )
     limit = (
-        "After a failover, the first entry records the new epoch. New events follow once the producers and ingest have "
-        "moved to the new site. The chart of events below shows when that happened."
+        "The drill gives a command at once, and moves its own producers as soon as a failover begins. Add the time "
+        "that people need to notice a fault and to decide, unless the failover is automatic, and the time that your "
+        "producers need to move."
     )
     shown = element("table", caption, element("thead", heads), *groups, kind="groups")
     return section(
@@ -44,18 +45,24 @@ def recovery(report: Mapping[str, Any]) -> Element:
 
 def _group(number: int, takeover: Mapping[str, Any]) -> Element:
     at = takeover["command_at"]
-    command = f"Command at {time_of(at)[:10]} {clock_of(at)} UTC, epoch {takeover['epoch']}"
-    head = element("th", *takeover_name(number, takeover), element("span", command), colspan=2, scope="rowgroup")
+    is_automatic = takeover["started_by"] == "standby"
+    cause = {"command": "Command", "standby": "Automatic failover"}.get(takeover["started_by"], "Unexpected takeover")
+    when = f"{cause} at {time_of(at)[:10]} {clock_of(at)} UTC, epoch {takeover['epoch']}"
+    head = element("th", *takeover_name(number, takeover), element("span", when), colspan=2, scope="rowgroup")
     if takeover["led_ms"] is None:
         why = "the records do not show when every partition got a leader"
     else:
-        why = "a partition had not certified an entry when the epoch or the drill ended"
-    rows = [_line(element("strong", "Recovery time"), takeover.get("recovery_ms"), why)]
+        why = "the records do not show this for every partition before the epoch or the drill ended"
+    start = "the standby's decision" if is_automatic else "the start of the command"
+    rows = [_line(element("strong", "Recovery time"), takeover["recovery_ms"], why)]
+    if takeover["kind"] == "planned":
+        rows.append(_line(element("strong", "Longest pause of outcomes"), takeover["pause_ms"], why))
     if takeover["fault_ms"] is not None:
-        rows.append(_line("From the fault to the start of the command", takeover["fault_ms"], why))
-    rows.append(_line("From the start of the command to the first certified entry", takeover["certified_ms"], why))
-    if (checks_ms := takeover.get("epoch_at", at) - at) > 0:
+        rows.append(_line(f"From the fault to {start}", takeover["fault_ms"], why))
+    rows.append(_line(f"From {start} until outcomes were published", takeover["published_ms"], why))
+    if (checks_ms := takeover["epoch_at"] - at) > 0:
         rows.append(_line("Of that, start-up and checks until the epoch was recorded", checks_ms, why))
+    rows.append(_line(f"From {start} to the first certified entry", takeover["certified_ms"], why))
     return element("tbody", element("tr", head), *rows)
 
 

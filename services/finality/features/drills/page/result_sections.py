@@ -1,4 +1,4 @@
-"""Renders the report's sections on unreplicated data, job outcomes, settings and clean-up."""
+"""Renders the report's sections on unreplicated data, job outcomes, clusters, settings and clean-up."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 from xml.etree.ElementTree import Element
 
-from finality.features.drills.page.formatting import count, duration, plural
+from finality.features.drills.page.formatting import UNKNOWN, count, duration, plural
 from finality.features.drills.page.recovery import takeover_name
 from finality.formats.markup import Part, element, items, section, table, users
 
@@ -26,8 +26,8 @@ def not_copied(report: Mapping[str, Any]) -> Element:
     rows: list[list[Part]] = [
         [
             element("span", *takeover_name(number, row)),
-            count(row.get("stranded")),
-            duration(row.get("stranded_ms")),
+            count(row["stranded"]),
+            duration(row["stranded_ms"]),
             count(row["missed"]),
             count(row["unread"]),
         ]
@@ -66,6 +66,19 @@ def jobs(report: Mapping[str, Any]) -> Element:
         caption += f": the first {len(rows)} of {count(wrong)}"
     shown = [table(caption, ["Job", "Expected", "Found"], rows, "rows jobs")] if rows else []
     return section("jobs", "Job outcomes", element("p", element("strong", said), f" {twice}"), *shown)
+
+
+def clusters(report: Mapping[str, Any]) -> Element:
+    """Render the section that names the servers on which the drill ran."""
+    ground = report["ground"]
+    rows: list[list[Part]] = [
+        [users(row["site"]), users(row["kafka"]), users(row["cluster_id"] or UNKNOWN), users(", ".join(row["redis"]))]
+        for row in ground["clusters"]
+    ]
+    heads = ["Site", "Kafka", "Kafka cluster ID", "Redis"]
+    shown = [table("The servers on which the drill ran", heads, rows, "rows settings")]
+    shown += [element("p", "The witness was ", users(address), ".") for address in ground["witness"]]
+    return section("clusters", "Clusters", *shown)
 
 
 def settings(report: Mapping[str, Any]) -> Element:

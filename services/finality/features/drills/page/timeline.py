@@ -1,8 +1,8 @@
 """Renders the timeline: faults and commands above one lane for each partition, and each takeover in detail.
 
-A lane is a line after the command, a thin bar once the partition has a leader, and a thick bar after the first
-certified entry. It is dotted where the report has no data on the partition: before the first command, and from a fault
-to the next command.
+A lane is a line after the command, and a bar that grows with the partition's leader, its first certified entry and its
+first published outcome of a new report. It is dotted where the report has no data on the partition: before the first
+command, and from a fault to the next command.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from finality.features.drills.page.svg_elements import drawing, figure_of, label
 from finality.formats.markup import Part, element, section, table, users
 
 _MARK = 18  # pixels for a row of marks
-_STATES = {"silent": 0, "ordered": 2, "led": 0.45, "certified": 0.85}  # thickness: pixels, or parts of a lane
+_STATES = {"silent": 0, "ordered": 2, "led": 0.3, "certified": 0.55, "published": 0.85}  # pixels, or parts of a lane
 
 
 class Mark(NamedTuple):
@@ -89,12 +89,12 @@ def _whole(report: Mapping[str, Any], marks: Sequence[Mark]) -> Element:
 
 
 def _near(number: int, takeover: Mapping[str, Any], ended: int) -> Element:
-    """Chart one takeover, from its command until shortly after the last partition has certified.
+    """Chart one takeover, from its command until shortly after the last partition has recovered.
 
     If no partition got a leader, the chart extends to the end of the drill.
     """
     rows = takeover["partitions"]
-    known = [row[name] for row in rows for name in ("led_ms", "certified_ms") if row[name] is not None]
+    known = [row[name] for row in rows for name in ("led_ms", "certified_ms", "published_ms") if row[name] is not None]
     last = max(max(known) if known else ended - takeover["command_at"], 1)
     span = last + max(last // 12, 1)
     numbers = [row["partition"] for row in rows]
@@ -106,7 +106,11 @@ def _near(number: int, takeover: Mapping[str, Any], ended: int) -> Element:
     parts += _names(numbers, 4, lane)
     led = [row["led_ms"] for row in rows if row["led_ms"] is not None]
     certified = [row["certified_ms"] for row in rows if row["certified_ms"] is not None]
-    says = f"Led: {_range(led, len(rows))}. Certified: {_range(certified, len(rows))}."
+    published = [row["published_ms"] for row in rows if row["published_ms"] is not None]
+    says = (
+        f"Led: {_range(led, len(rows))}. Certified: {_range(certified, len(rows))}. "
+        f"Published: {_range(published, len(rows))}."
+    )
     name = f"Takeover {number} by partition"
     return figure_of(
         [*takeover_name(number, takeover), element("span", f"Time since the command. {says}")],
@@ -128,7 +132,7 @@ def _states(report: Mapping[str, Any], partition: int) -> Iterator[tuple[int, in
     """Yield the start, end and state of each period of a partition, in ms since 1970."""
     takeovers = report["takeovers"]
     at = report["began"]
-    for takeover, after in zip(takeovers, [*takeovers[1:], None], strict=True):
+    for takeover, after in zip(takeovers, [*takeovers[1:], None], strict=False):
         command = takeover["command_at"]
         yield at, command, "silent"
         end = report["ended"] if after is None else after["command_at"] - max(after["fault_ms"] or 0, 0)
@@ -143,9 +147,11 @@ def _steps(row: Mapping[str, Any], until: int) -> Iterator[tuple[int, int, str]]
     """Yield the start, end and state of each period of a partition in one takeover, in ms since its command."""
     led = until if row["led_ms"] is None else min(max(row["led_ms"], 0), until)
     certified = until if row["certified_ms"] is None else min(max(row["certified_ms"], led), until)
+    published = until if row["published_ms"] is None else min(max(row["published_ms"], certified), until)
     yield 0, led, "ordered"
     yield led, certified, "led"
-    yield certified, until, "certified"
+    yield certified, published, "certified"
+    yield published, until, "published"
 
 
 def _bar(state: str, x: str, width: str, y: float, lane: int) -> Element:
@@ -193,6 +199,7 @@ def _legend() -> Element:
         "ordered": "command started, no leader yet",
         "led": "leader elected, nothing certified yet",
         "certified": "certifying entries",
+        "published": "publishing the outcomes of new reports",
     }
     rows = [
         element(

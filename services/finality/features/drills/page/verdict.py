@@ -11,6 +11,7 @@ from finality.formats.markup import Part, element, section, table, users
 
 _SIGNS = {"met": "✓ Goals met", "missed": "✗ Goals missed", "broken": "! Drill aborted"}
 _MISSED = {
+    "unexpected_takeovers": "takeovers that the scenario did not expect: {}",
     "lost": "records lost: {}",
     "doubled": "jobs with two outcomes: {}",
     "wrong": "jobs with an unexpected outcome: {}",

@@ -10,16 +10,16 @@ from typing import Any
 from xml.etree.ElementTree import Element
 
 from finality.features.drills.page.dora_section import regulation
-from finality.features.drills.page.formatting import duration, plural, time_of
+from finality.features.drills.page.formatting import count, duration, plural, time_of
 from finality.features.drills.page.recovery import recovery
-from finality.features.drills.page.result_sections import clean_up, jobs, not_copied, settings
+from finality.features.drills.page.result_sections import clean_up, clusters, jobs, not_copied, settings
 from finality.features.drills.page.throughput_charts import rates
 from finality.features.drills.page.timeline import timeline
 from finality.features.drills.page.verdict import goals, verdict
 from finality.features.drills.page.verification_sections import annex, proof
 from finality.formats.markup import Part, element, users, written
 
-_PARTS = (goals, recovery, timeline, rates, not_copied, jobs, settings, clean_up, proof, regulation, annex)
+_PARTS = (goals, recovery, timeline, rates, not_copied, jobs, clusters, settings, clean_up, proof, regulation, annex)
 
 
 def page_of(report: Mapping[str, Any]) -> str:
@@ -49,12 +49,14 @@ def _top(report: Mapping[str, Any]) -> Element:
     servers = "local servers started for the drill" if ground["servers"] == "stack" else "the configured clusters"
     killed = "its brokers too" if ground["killed"] == "brokers" else "Finality's services only"
     jobs = "real jobs" if ground["real"] else plural(load["jobs"], "job")
+    rate = report["scenario"]["rate"]
     span = duration(report["ended"] - report["began"])
     facts: dict[str, Part] = {
         "Report": users(report["id"]),
         "Started": f"{time_of(report['began'])}, for {span}",
         "Ran on": "the production sites" if ground["real"] else f"{servers}; killing a site means {killed}",
-        "Load": f"{plural(load['records'], 'record')} of {jobs}",
+        "Run by": users(ground["actor"]),
+        "Load": f"{plural(load['records'], 'record')} of {jobs}" + (f", at {count(rate)} a second" if rate else ""),
         "Final active site": users(report["leads"]["site"]),
     }
     rows = [element("div", element("dt", name), element("dd", fact)) for name, fact in facts.items()]

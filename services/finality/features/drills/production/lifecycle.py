@@ -15,6 +15,7 @@ from typing import Any
 from finality.core.errors import DependencyError, Failed, FinalityError
 from finality.core.log.accept_input import Home
 from finality.features.drills.consumer_check import ConsumerCheck, last_published
+from finality.features.drills.identity import identity_of
 from finality.features.drills.journal import Journal
 from finality.features.drills.production.plan import TIMEOUT_S, Move, Plan
 from finality.features.drills.production.save_source_records import (
@@ -27,20 +28,21 @@ from finality.features.drills.production.save_source_records import (
 from finality.features.drills.production.saved_records import Extent, extent_of, keep_logs
 from finality.features.drills.report import KEY, new_folder, report_of, signing_key, write_report
 from finality.features.drills.report_checkpoint_file import STATE_FILE, state_rows
-from finality.features.drills.topic_dumps import Written, write_rows
+from finality.features.drills.topic_dumps import Written, committed_rows, write_rows
 from finality.kafka.client.connection import KafkaSettings
-from finality.kafka.client.read_to_end import describe
+from finality.kafka.client.read_to_end import describe, end_offsets
 from finality.kafka.setup.whole_namespace import settings_of, topic_names
 from finality.site.active_site import leading_site
 from finality.site.changes.process_reports import ProcessReport, processes_of
 from finality.site.fork.report import ProgressLines
-from finality.site.open_site import open_site
+from finality.site.open_site import OpenSite, open_site
 from finality.site.takeover import TakeoverRequest, take_over
 from finality.site.takeover.failback import fail_back
 from finality.site.takeover.failback_steps import FailbackSteps
 from finality.verify.drill_report.read_report_folder import MAX_BYTES, MAX_LINES
 
 _LOOK_S = 1.0
+_OUTCOMES_S = 120.0
 _NUMBER = re.compile(r"[0-9.]+")  # Numbers are ignored when messages are compared, because they change while waiting.
 
 
@@ -64,6 +66,7 @@ def _report(plan: Plan, extent: Extent, folder: Path, tell: Callable[[str], None
         "namespace": plan.context.namespace,
         "real": True,
         "killed": "services",
+        **identity_of(plan.context),
     }
     for site in extent.places:
         rows = extent.rows(site)
@@ -93,11 +96,12 @@ class _Drill:
         self._folder = folder
         self._journal = journal
         self._starts: dict[str, Places] = {}
+        self._published: dict[str, dict[int, int]] = {}  # the ends of each site's outcomes at the start
         self._consumer = ConsumerCheck(journal)
 
     def run(self) -> str:
         """Run the drill, without writing the report. Return why it could not finish, or ""."""
-        steps = Steps(self._plan, self._journal)
+        steps = Steps(self._plan, self._journal, self._consumer.is_flowing)
         trouble = ""
         self._look("before")
         try:
@@ -130,6 +134,8 @@ class _Drill:
             site = open_site(self._context, name)
             self._journal.note("settings", site=name, values=settings_of(site.kafka, site.names))
             self._starts[name] = read_upto(site)
+            if self._context.outputs.outcomes:
+                self._published[name] = _outcome_ends(site)
         active = open_site(self._context, self._plan.first)
         if self._context.outputs.outcomes and (starts := last_published(active)):
             self._consumer.start(active, starts)
@@ -152,6 +158,10 @@ class _Drill:
             starts = self._starts[name] if name in self._starts else read_upto(site)
             ids, sources = keep_sources(site, starts, ends[name] if name in ends else read_upto(site), folder)
             written += [*sources, *keep_logs(site, self._extent.places.get(name, {}), folder)]
+            if name in self._published:
+                topic = site.names.topic("outcomes")
+                rows = committed_rows(site.kafka, topic, self._published[name], _outcome_ends(site))
+                written.append(write_rows(folder / f"{topic.removeprefix(f'{site.names.namespace}.')}.ndjson.gz", rows))
             if name in self._extent.states:
                 written.append(write_rows(folder / STATE_FILE, state_rows(self._extent.states[name])))
         except (FinalityError, OSError) as error:
@@ -170,6 +180,10 @@ class _Drill:
             except FinalityError as error:
                 seen = {"not seen": f"{when}: {error}"}
             self._journal.note("around", when=when, site=name, seen=seen)
+
+
+def _outcome_ends(site: OpenSite) -> dict[int, int]:
+    return end_offsets(site.kafka, site.names.topic("outcomes"), range(site.genesis.partitions), "read_committed")
 
 
 def readiness_problems(reports: Mapping[str, Sequence[ProcessReport]], receivers: Collection[str]) -> list[str]:
@@ -195,11 +209,12 @@ class Steps:
 
     Operators or their process supervisor start the services that a command lists. Each step gives them the same time
     for that. `leads` is the last known active site. `ends` has the end offsets of each site's source topics, once
-    `settle` has run.
+    `settle` has run. `is_flowing` returns whether every partition has published an outcome in an epoch.
     """
 
-    def __init__(self, plan: Plan, journal: Journal) -> None:
+    def __init__(self, plan: Plan, journal: Journal, is_flowing: Callable[[int], bool]) -> None:
         self.leads = plan.first
+        self._is_flowing = is_flowing
         self._context = plan.context
         self._plan = plan
         self._journal = journal
@@ -207,10 +222,18 @@ class Steps:
 
     def run(self) -> None:
         """Run all planned switchovers and failbacks. Raises `Failed` if one does not finish in time."""
-        for move in self._plan.moves:
+        for epoch, move in enumerate(self._plan.moves, self._plan.epoch + 1):
             self._ask_for(f"before {move.to} becomes active", f"ingest --from {self.leads} --site {move.to}")
             time.sleep(move.wait_s)
             self._move(move)
+            self._await_outcomes(epoch)
+
+    def _await_outcomes(self, epoch: int) -> None:
+        """Wait for an outcome in every partition, which ends the recovery time. The report shows a timeout."""
+        self._journal.tell(f"waiting up to {_OUTCOMES_S / 60:.0f} minutes for a run to end in every partition")
+        deadline = time.monotonic() + _OUTCOMES_S
+        while not self._is_flowing(epoch) and time.monotonic() < deadline:
+            time.sleep(_LOOK_S)
 
     def settle(self) -> None:
         """Wait until ingest has read the source topics to their current ends.

@@ -61,6 +61,11 @@ class Plan(NamedTuple):
 
 def require_harmless(told: ScenarioFile) -> None:
     """Raise `UsageError` for a step that is not allowed on production sites."""
+    if told.scenario.automatic_failover:
+        raise UsageError(
+            f"{told.name}: tests the automatic failover, but a production drill allows only switchovers; use --stack "
+            "instead of --for-real"
+        )
     for number, step in enumerate(told.scenario.steps):
         fault = _fault_of(step)
         if fault:
