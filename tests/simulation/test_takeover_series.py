@@ -39,6 +39,22 @@ def test_each_failover_gives_the_old_site_new_topics_before_it_takes_over_again(
     assert outcome.steps["takeover.planned.after.lost"] == 1
 
 
+def test_ingest_waits_for_its_own_control_topic_in_a_switchover_back():
+    """The old site's control topic names the new one before that site's input accepts events."""
+    outcome = run.run_seed(SEED, faults=[*series((3.0, "planned"), (6.0, "planned")), Fault(5.9, "pause", "b1", 3.0)])
+    assert outcome.steps["takeover.planned"] == 2
+    assert outcome.findings == []
+
+
+def test_ingest_resends_its_events_if_another_site_was_active_between_two_of_its_steps():
+    """It wakes up, and appends a batch, after the command of the switchover and before that of the failover."""
+    ingest = [Fault(3.0, "pause-at", name, 4.5, "ingest.append") for name in ("i1", "i2")]
+    voters = [Fault(6.9, "pause", name, 2.5) for name in simulated_site.VOTERS]
+    outcome = run.run_seed(SEED, faults=[*ingest, *voters, *series((5.0, "planned"), (7.0, "cut"))])
+    assert outcome.steps["input.LOCAL_INTO_STANDBY"] > 0
+    assert outcome.findings == []
+
+
 @pytest.mark.release
 def test_a_voter_that_keeps_its_last_term_in_a_new_epoch_is_found(monkeypatch):
     stand = Leadership.stand

@@ -8,7 +8,7 @@ from finality.core.hashing import encode
 from finality.core.interfaces import SourcePartition
 from finality.core.log.commands import CommandRecord
 from finality.core.log.control_topic import ControlLog
-from finality.core.records import COMMAND, KIND
+from finality.core.records import COMMAND, FORCED, KIND
 from finality.lab.simulation.models.consumer_group import ModelGroup
 from finality.lab.simulation.models.kafka import ModelCluster
 from finality.lab.simulation.places import Takeover
@@ -35,7 +35,8 @@ def record_epoch(cluster: ModelCluster, takeover: Takeover) -> None:
     if control_of(cluster).last[0] < takeover.epoch:
         site, generation = takeover.new.home
         value = encode(CommandRecord(epoch=takeover.epoch, number=0, op="epoch", site=site, generation=generation))
-        cluster.append("control", 0, None, value, ((KIND, COMMAND),))
+        forced = [(FORCED, takeover.kind.encode())] if takeover.is_forced else []
+        cluster.append("control", 0, None, value, [(KIND, COMMAND), *forced])
 
 
 def command(cluster: ModelCluster, **fields: Any) -> None:
