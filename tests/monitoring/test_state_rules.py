@@ -14,6 +14,7 @@ FALLING = "1x9 0x80"
 COUNTING = "0x9 1+1x80"
 CASES = {  # rule: its metric, the values at one per minute, and the minutes that it may take to fire
     "FinalitySystemAlert": ("finality_monitor_alerts", RISING, 0),
+    "FinalityStandbyMissing": ('finality_failed_parts{alert="STANDBY_MISSING"}', RISING, 0),
     "FinalityReloadFailed": ("finality_settings_reload_failed", RISING, 5),
     "FinalityRestartNeeded": ("finality_settings_restart_needed", RISING, 60),
     "FinalityPluginFailing": ("finality_plugin_up", FALLING, 2),
@@ -43,7 +44,7 @@ def case_of(rule, metric, values, minutes):
 
 
 def test_each_rule_fires_in_time(tmp_path):
-    assert {metric for metric, *_ in CASES.values()} <= set(METRIC_DEFINITIONS)
+    assert {metric.partition("{")[0] for metric, *_ in CASES.values()} <= set(METRIC_DEFINITIONS)
     tests = [case_of(rule, *case) for rule, case in CASES.items()]
     (tmp_path / "test.json").write_text(json.dumps({"rule_files": [str(RULES)], "tests": tests}))
     done = subprocess.run([tool("promtool"), "test", "rules", tmp_path / "test.json"], capture_output=True, check=False)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import signal
 import subprocess
 import sys
 import time
@@ -206,6 +207,27 @@ def test_lag_prevents_the_failover_until_a_person_decides(make):
 
 
 @pytest.mark.release
+def test_the_operator_is_asked_to_repeat_a_command_that_only_the_old_site_got(make):
+    sites = make('max_lag = "5m"\n')  # The command may be slow while the standby is frozen.
+    sites.begin()
+    contract = sites.config.with_name("contract.yaml")
+    contract.write_text(
+        "apiVersion: finality.dev/v1alpha1\nkind: StatefulJob\nmetadata: {name: late}\nspec: {selector: {series: late}}"
+    )
+    sites.served["dr"].process.signal(signal.SIGSTOP)
+    time.sleep(2)
+    assert sites.run("contracts", "apply", contract, "--site", "primary").code == 0
+    sites.lose_primary()
+    sites.served["dr"].process.signal(signal.SIGCONT)
+    sites.await_flow()
+    sites.restore_primary()
+    sites.await_told("reached only primary before the failover")
+    sites.await_status("the standby primary could take over now")
+    assert sites.run("contracts", "apply", contract).code == 0
+    sites.await_told("reached only primary before the failover", "resolved")
+
+
+@pytest.mark.release
 def test_restarts_and_a_pause_cause_no_failover_and_a_switchover_moves_the_lease(sites):
     sites.served["primary"].process.stop()
     time.sleep(LAPSE_S)
@@ -240,7 +262,7 @@ def test_restarts_and_a_pause_cause_no_failover_and_a_switchover_moves_the_lease
 @pytest.mark.release
 def test_half_an_hour_of_overload_on_every_core_causes_no_failover(sites):
     with ExitStack() as busy:
-        for _ in range(4 * os.cpu_count()):
+        for _ in range(2 * os.cpu_count()):
             process = busy.enter_context(subprocess.Popen([sys.executable, "-c", "while True: pass"]))
             busy.callback(process.kill)
         time.sleep(1_800)

@@ -138,7 +138,7 @@ def test_a_forced_failover_while_the_first_site_is_down_and_the_failback(case, s
         operate(case, status, 3)
         operate(case, fail_over)
         dr.runs(*ACTIVE, "ingest from primary")
-        dr.logs("waiting", service="ingest", origin="primary")
+        dr.logs("kafka_away", service="ingest", origin="primary")
         dr.send("acme/canonical/prod/nightly/1", "FAILED")  # One component waits for Kafka, and the others work.
         dr.shows("acme/canonical/prod/nightly/1", "VIOLATED")
     finally:

@@ -34,6 +34,7 @@ class Epoch(NamedTuple):
     """The active site, and whether a forced failover made it active.
 
     `commands` and `voters` come from a control topic with that epoch. `began_ms` is the time of its command, in UTC.
+    `is_restore` is true if a restore began the epoch, so that the site has succeeded itself.
     """
 
     active: ActiveSite
@@ -41,6 +42,7 @@ class Epoch(NamedTuple):
     commands: Sequence[Numbered]
     voters: Sequence[Voters] = ()
     began_ms: int = 0
+    is_restore: bool = False
 
 
 class ActiveSiteCheck:
@@ -82,7 +84,9 @@ class ActiveSiteCheck:
             latest = max(knowing, key=lambda log: log.last)
             began_ms = min(log.ordered_at_ms for log in knowing)
             is_forced = any(log.is_forced for log in knowing)
-            return Epoch(newest, is_forced, knowing[0].commands, latest.rules[-1], began_ms)
+            before = latest.homes.get(newest.epoch - 1)
+            is_restore = before is not None and before.site == newest.site
+            return Epoch(newest, is_forced, knowing[0].commands, latest.rules[-1], began_ms, is_restore)
 
     def last_command(self, site: str) -> tuple[int, int]:
         """The epoch and the number of the last command that is known to be in a site's control topic."""

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import re
+import shutil
 import time
 from contextlib import ExitStack, suppress
 
@@ -132,10 +133,9 @@ def test_the_standby_takes_over_and_the_old_site_rejoins(engine, tmp_path, fault
             project.compose(f"kill {' '.join((*PRIMARY, *SERVERS))}")
         else:
             network.cut_primary_off()
-        fault_s = time.monotonic()
         until(lambda: active_sites() == ["dr"], "the failover", timeout_s=TIMEOUT_S)
         network.point_name_at("dr")
-        print(f"outcomes flowed again after {await_flow(fault_s):.1f} s")
+        await_flow(time.monotonic())
         count = len(produced())
         until(lambda: len(produced()) > count + 50, "the Kafka producer at dr", timeout_s=TIMEOUT_S)
         if fault == "killed":
@@ -157,3 +157,27 @@ def test_the_standby_takes_over_and_the_old_site_rejoins(engine, tmp_path, fault
         reporter.stop()
         assert {job.split("/")[2] for job in reporter.acknowledged} == set(URLS)
         table.await_all(reporter.acknowledged | dict.fromkeys(produced(), "SATISFIED"))
+
+
+def test_with_a_user_for_each_service_the_old_site_asks_for_permissions(engine, tmp_path):
+    settings = str(with_witness(ROOT / "deploy/compose/finality.toml", tmp_path))
+    secrets = ROOT / ".finality" / "secured"
+    overlay = "deploy/compose/secured/compose.yaml"
+    project = Project(engine, overlay, config=secrets / "host.toml", is_patient=False, COMPOSE_PROFILES="witness")
+
+    def await_log(service, text):
+        until(lambda: text in project.compose(f"logs {service}"), f"{text} from {service}", timeout_s=TIMEOUT_S)
+
+    with ExitStack() as ending:
+        if secrets.exists():
+            ending.callback(engine.sh, "deploy/compose/secured/make")
+        else:
+            ending.callback(shutil.rmtree, secrets, ignore_errors=True)
+        engine.sh("deploy/compose/secured/make", COMPOSE_SETTINGS=settings)
+        ending.enter_context(running(project))
+        await_log("validator", "alerts_begin")
+        project.do("site", "pause", "--for", "1s")
+        project.compose("kill kafka-primary")
+        await_log("validator-dr", "alerts_begin")
+        project.start("kafka-primary")
+        await_log("r1", "primary cannot become the standby, because it could not create its new topics")

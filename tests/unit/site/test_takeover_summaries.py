@@ -5,7 +5,10 @@ from unittest.mock import Mock
 
 import pytest
 
-from finality.core.errors import DependencyError
+from finality.core.errors import DependencyError, UsageError
+from finality.core.hashing import encode
+from finality.core.log.commands import CommandRecord
+from finality.core.log.control_topic import Numbered
 from finality.site.fork import query_sites, takeovers
 from support.histories.fork_reports import GENESIS_VALUE, forked, report
 
@@ -45,3 +48,14 @@ def test_changed_outcomes_are_not_counted_from_a_shortened_list(row_with):
     found = report(forked())
     del found["outcomes"][1:]
     assert row_with((found, ""))["changed"] is None
+
+
+def test_the_epochs_of_a_restore_are_no_takeovers(monkeypatch):
+    steps = [CommandRecord(epoch, 0, "epoch", generation=number, site="primary") for epoch, number in ((2, -7), (3, 1))]
+    control = SimpleNamespace(commands=[Numbered((row.epoch, 0), encode(row), row.epoch) for row in steps])
+    for module in (takeovers, query_sites):
+        monkeypatch.setattr(module, "newest_control", lambda *_: (Mock(genesis_value=GENESIS_VALUE), control))
+    context = SimpleNamespace(sites=("primary", "dr"))
+    assert takeovers.takeovers_of(context, 5) == []
+    with pytest.raises(UsageError, match="a restore began epoch 3"):
+        query_sites.fork_of(context)

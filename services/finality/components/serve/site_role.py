@@ -70,7 +70,7 @@ def _named(site: OpenSite, epoch: Epoch) -> Role:
     if role.epoch == 1 or _has_reached(site, epoch.active):
         return role
     before = takeover_of(site.genesis_value, epoch.commands, role.epoch).sides.old
-    return role._replace(kind=Kind.TAKING_OVER, copies=None if epoch.is_forced else before)
+    return role._replace(kind=Kind.TAKING_OVER, copies=None if epoch.is_forced or before.site == site.name else before)
 
 
 def _other(site: OpenSite, epoch: Epoch) -> Role:

@@ -83,7 +83,7 @@ class Keeper:
         log = self.log
         if rule is None or self._voter not in rule.voters:
             return None
-        is_switchover = epoch.active.epoch > 1 and not epoch.is_forced
+        is_switchover = epoch.active.epoch > 1 and not (epoch.is_forced or epoch.is_restore)
         if epoch.active.site == self._site:
             succeeds = is_switchover and log == epoch.active
             return Applicant(self._site, epoch.active.epoch, self._voter, rule.quorum, succeeds)

@@ -19,7 +19,7 @@ _LATE_NOTICE_MS = 86_400_000  # A takeover that no monitor has announced is stil
 
 def takeover_notice(epoch: Epoch | None, notes: Notes, now_ms: int) -> Iterator[MonitorProblem]:
     """Yield the notice of a recent takeover, at the site that it has made active."""
-    if epoch is None or epoch.active.epoch == 1:
+    if epoch is None or epoch.active.epoch == 1 or epoch.is_restore:
         return
     site = epoch.active.site
     began = f"{site} has been the active site since {moment(epoch.began_ms)}"
@@ -42,7 +42,10 @@ def check_backing(active: ActiveSiteCheck) -> Iterator[MonitorProblem]:
     troubles = {party: text for party, text in active.backing.troubles.items() if text}
     if active.is_here() and not active.is_backed():
         cause = "check that a quorum of its voters runs, and see their logs"
-        if len(troubles) > 1:
+        epoch = active.epoch()
+        if epoch is not None and any(row.grant.epoch > epoch.active.epoch for row in active.backing.sights.values()):
+            cause = "the other site has taken over. If this site was restored instead, run 'finality site back'"
+        elif len(troubles) > 1:
             cause = (
                 f"it reaches neither {' nor '.join(map(party_name, troubles))}. The other site may have taken over; "
                 "if you are sure that it is stopped, run 'finality site back'"

@@ -44,6 +44,8 @@ def fork_of(
     sites = sites or KnownSites(context)
     site, control = newest_control(context, sites)
     takeover = takeover_of(site.genesis_value, control.commands, epoch)
+    if takeover.is_restore:
+        raise UsageError(f"a restore began epoch {takeover.epoch}, so there is no other history to compare")
     new = sites.open(*takeover.sides.new)
     old: OpenSite | None = None
     commands: Sequence[Numbered] = ()

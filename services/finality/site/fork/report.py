@@ -42,6 +42,11 @@ class Takeover(NamedTuple):
     sides: Sides
     given: Sequence[Numbered]
 
+    @property
+    def is_restore(self) -> bool:
+        """Whether this is one of the two epochs with which a restore passes the log through a negative generation."""
+        return min(self.sides.old.generation, self.sides.new.generation) < 0
+
 
 class Histories(NamedTuple):
     """The data from which a fork report is built.

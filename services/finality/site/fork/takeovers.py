@@ -24,6 +24,7 @@ def takeovers_of(context: Context, most: int) -> list[dict[str, Any]]:
     site, control = newest_control(context)
     commands = [decode_command(row.value) for row in control.commands]
     epochs = [command.epoch for command in commands if command is not None and command.op == "epoch"]
+    epochs = [one for one in epochs if not takeover_of(site.genesis_value, control.commands, one).is_restore]
     return [_row_of(context, site, control, epoch) for epoch in reversed(epochs[-most:])]
 
 

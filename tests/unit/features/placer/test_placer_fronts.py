@@ -13,19 +13,20 @@ from finality.api.backend.notes import NoteStore
 from finality.api.caller_identity import Principal
 from finality.cli import decisions
 from finality.cli.main import command_line
-from finality.core.errors import UsageError
+from finality.core.errors import Retry, UsageError
 from finality.core.notes import Notes, note_key
 from finality.features.placement.capacity_ledger import Claim
 from finality.features.placer.claims_journal import Entry, Replay
 from finality.features.placer.parse_nodes_and_pods import size_of
 from finality.features.placer.server import PlacerServer
+from finality.features.placer.shared_state import PlacerState
 from finality.features.scaling.decisions import DECISION, Decision
 from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import load_context
 from finality.settings.placement_table import PlacementOptions, bytes_of, millicores_of
 from finality.site.audit.stored_changes import noted_changes
 from support.api.api_case import ApiCase
-from support.placement.served_placer import served_placer
+from support.placement.served_placer import InMemoryJournal, served_placer
 
 SITE = '[sites.primary]\nkafka = {"bootstrap.servers" = "127.0.0.1:1"}\nredis = {url = "redis://127.0.0.1:1"}\n'
 POLICY = {"policy_id": "p", "scope": ["namespace:shop"], "constraints": {"max_end_to_end_delay_ms": 42}}
@@ -160,3 +161,12 @@ def test_an_operator_applies_and_removes_policies_of_its_own_tenant_only(api):
     assert [ask("op", "DELETE", f"{path}/p?tenant=shop").status_code for _ in range(2)] == [204, 404]
     changes = noted_changes(notes, time.time_ns())
     assert [(row.by, row.kind, row.name) for row in changes if row.tenant == "shop"] == [("op", "policy", "p")] * 2
+
+
+def test_a_site_that_is_not_backed_grants_no_claim():
+    desk = PlacerState(PlacementOptions())
+    desk.journal = InMemoryJournal()
+    assert desk.writer() is desk.journal
+    desk.is_backed = lambda: False
+    with pytest.raises(Retry, match="not backed"):
+        desk.writer()
