@@ -26,10 +26,10 @@ _NOT_RUNS = whole_words(r"event|message|msg|user|tenant|account|customer|trace|s
 _ID_WORD = whole_words("(id|uu?id|guid|arn)$")
 _TEXTS = {  # the names that suggest each field, best first
     "message": (
-        "error(message|text)?|exception|failurereason",
+        "error(message|text)",
+        "error|exception|failurereason",
         "message|msg",
-        "reason|diagnostics",
-        ".*(messages?|(exception|traceback|stacktrace|additionalinfo).*)",
+        "reason|diagnostics|.*(messages?|(exception|traceback|stacktrace|additionalinfo).*)",
     ),
     "url": ("url", "link|(log|web|html|runpage)url"),
 }

@@ -16,7 +16,7 @@ _CIRCUMSTANCE = whole_words(
     "user|owner|creator|author|actor|by|trigger(?! name| id)|host|node|cluster|queue|agent|runner|executor|server|pool"
     "|region|zone|env|environment|branch|ref|level|priority|mode|policy|reason|event|stage|step|tenant|account"
 )
-_LOG_LEVELS = ("level", "levelname", "levelno")
+_LOG_LEVELS = ("level", "levelname", "levelno")  # Beside these, `name` may be that of a logger, and weighs less.
 PRIVATE = re.compile("secret|token(?!s)|password|passwd|credential|auth|key(?!s)|email")
 _CONSTANT = 2.25  # the score of a job's name that never changes
 
@@ -44,7 +44,7 @@ def is_subject(column: Column) -> bool:
 def name_column(columns: Sequence[Column]) -> Column | None:
     """The column with the run's name."""
     named = [one for one in columns if _rank(one) > 7.5 and not all(map(str.isdigit, one.texts))]
-    return max(named, key=lambda one: _rank(one) - _is_logger(one, columns), default=None)
+    return max(named, key=lambda one: _rank(one) * _weight(one, columns), default=None)
 
 
 def recurs(column: Column, runs: Mapping[int, object]) -> bool:
@@ -58,12 +58,12 @@ def recurs(column: Column, runs: Mapping[int, object]) -> bool:
 def series_scores(columns: Sequence[Column], runs: Mapping[int, object]) -> dict[Column, float]:
     """Score each column that the samples allow as the series. One with several values comes before a constant."""
     count = len(set(runs.values()))
-    scores = {one: score - 7 * _is_logger(one, columns) for one in columns if (score := _score(one, count))}
+    scores = {one: score * _weight(one, columns) for one in columns if (score := _score(one, count))}
     return {one: score - len(one.steps) / 1_000 for one, score in scores.items() if recurs(one, runs)}
 
 
-def _is_logger(column: Column, columns: Sequence[Column]) -> bool:
-    return column.path == "name" and len(columns) > 1 and any(one.name in _LOG_LEVELS for one in columns)
+def _weight(column: Column, columns: Sequence[Column]) -> float:
+    return 0.8 if column.path == "name" and any(one.name in _LOG_LEVELS for one in columns) else 1
 
 
 def _score(column: Column, runs: int) -> float:

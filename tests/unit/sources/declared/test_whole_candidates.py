@@ -129,6 +129,15 @@ def test_the_other_candidates_for_the_series_are_named():
     assert line_of(records(job=job, table=job), "series").endswith("Other candidates: table.")
 
 
+def test_a_name_beside_a_level_still_comes_before_an_unknown_column():
+    samples = records(fileset=lambda run: ("home", "etc")[run % 2], name=job, level=lambda run: "full")
+    assert events(samples)[0].series == "export"
+
+
+def test_the_text_of_an_error_comes_before_its_kind():
+    assert events(records(error=lambda run: "IO", error_message=lambda run: "no disk"))[5].message == "no disk"
+
+
 def test_the_name_of_a_thing_comes_before_its_id():
     assert events(records(definition=lambda run: {"id": run % 2, "name": job(run)}))[0].series == "export"
 
