@@ -11,7 +11,7 @@ from finality.settings import Context, Site
 
 
 def api_at(monkeypatch, site, has_lapsed=False, unreachable=(), sites=("primary", "dr")):
-    contacts = iter(SimpleNamespace(outage_s=lambda name=name: float(name in unreachable)) for name in sites)
+    contacts = iter(SimpleNamespace(has_failed=name in unreachable) for name in sites)
     monkeypatch.setattr(destination, "KafkaContact", lambda ask, pool: next(contacts))
     active = Mock(**{"epoch.return_value": None})
     active.name = lambda: "primary"

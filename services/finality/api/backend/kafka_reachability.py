@@ -32,7 +32,12 @@ class KafkaContact:
     def outage_s(self) -> float:
         """Return the time since the last contact if Kafka counts as unreachable, and otherwise 0."""
         silence_s = self._silence_s()
-        return silence_s if silence_s >= _OUTAGE_S or self._failed_s > self._heard_s else 0.0
+        return silence_s if silence_s >= _OUTAGE_S or self.has_failed else 0.0
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether a probe has failed since the last contact."""
+        return self._failed_s > self._heard_s
 
     def is_reachable(self) -> bool:
         """Probe the brokers, unless an outage is already known. This keeps a query from waiting for long timeouts."""

@@ -62,7 +62,7 @@ class Destination:
         return next(name for name in self._contacts if name != active)
 
     def _reaches(self, name: str) -> bool:
-        return name in self._contacts and not self._contacts[name].outage_s()
+        return name in self._contacts and not self._contacts[name].has_failed
 
 
 def _ask(kafka: KafkaSettings, topic: str, timeout_s: float) -> None:

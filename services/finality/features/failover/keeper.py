@@ -16,7 +16,8 @@ from finality.redis.grant_store import new_token
 from finality.settings import Context
 from finality.settings.process_checks import seconds
 
-_ABLE_S = 2.5  # A voter asks for renewals for this long after Kafka has stored something.
+# A running voter gives its Kafka and Redis this long to answer, because an overload or a restart must not replace it.
+_PATIENCE_S = 20.0
 _CLAIM_S = 2.0
 
 
@@ -36,8 +37,9 @@ class Keeper:
         self._has_spare_redis = len(context.site(site).redis.all) > 1
         self._applicant: Applicant | None = None
         self._newest_epoch = 0
-        self._ends: dict[int, int] = {}
-        self._able_until_s = -inf
+        self._position = Position(0)
+        self._written_at_s = -inf
+        self._redis_at_s = -inf
         self._claim_until_s = -inf
 
     def observe(self, epoch: Epoch, has_written: bool, ends: dict[int, int]) -> bool:
@@ -46,9 +48,10 @@ class Keeper:
         `has_written` is whether Kafka has just acknowledged a probe, and `ends` has the input's end offsets. A growing
         partition counts too, so that the loss of the probe's broker causes no failover.
         """
-        if has_written or any(end > self._ends.get(partition, end) for partition, end in ends.items()):
-            self._able_until_s = time.monotonic() + _ABLE_S
-        self._ends = ends
+        known = self._position.ends
+        if has_written or any(end > known.get(partition, end) for partition, end in ends.items()):
+            self._written_at_s = time.monotonic()
+            self._position = Position(time.time_ns() // 10**6, ends)
         self._newest_epoch = epoch.active.epoch
         before = self._applicant
         self._applicant = self._applicant_in(epoch)
@@ -72,10 +75,11 @@ class Keeper:
             return backing.claim(sight, self._site, new_token()) if now_s < self._claim_until_s else None
         if self._is_stopping():
             return backing.orderly_stop(grant, self._site, self._voter, now_ms + self._stop_grace_ms)
-        can_vote = self._has_spare_redis or sights[self._site].asked_s is not None
-        if not can_vote or now_s >= self._able_until_s:
+        if self._has_spare_redis or sights[self._site].asked_s is not None:
+            self._redis_at_s = now_s
+        if now_s - min(self._written_at_s, self._redis_at_s) >= _PATIENCE_S:
             return None
-        return backing.renewal(sight, sights.values(), me, Position(now_ms, self._ends), new_token())
+        return backing.renewal(sight, sights.values(), me, self._position, new_token())
 
     def _applicant_in(self, epoch: Epoch) -> Applicant | None:
         """Return what the voter asks for. In a switchover, the old site needs its lease to certify the handover."""

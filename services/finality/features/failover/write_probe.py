@@ -13,7 +13,7 @@ from finality.kafka.client.connection import KafkaSettings
 from finality.settings import Context
 
 _PROBE_S = 1.0
-_TIMEOUT_S = 5.0
+_TIMEOUT_S = 20.0
 _FRESH_NS = 3 * 10**9
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 
 from finality.core import backing
@@ -10,7 +12,7 @@ from finality.core.errors import UsageError
 from finality.core.interfaces import ActiveSite
 from finality.core.log.genesis import Voters
 from finality.core.records import COPY, CopyMark, Record, encode_copy
-from finality.features.failover.keeper import Keeper
+from finality.features.failover import keeper
 from finality.features.failover.obstacles import excess_lag, lag_s
 from finality.host.active_site import Epoch
 from finality.settings import load_context
@@ -83,16 +85,28 @@ def test_lag(last, ends, expected_s):
     assert bool(excess_lag(expected_s, 30)) == (expected_s in (None, 99))
 
 
-def test_a_voter_renews_only_while_kafka_and_its_own_redis_work(tmp_path):
-    keeper = Keeper(settings(tmp_path, SITES + ON), "primary", "r1", lambda: False)
+def test_a_voter_stops_renewing_20_s_after_its_kafka_or_its_redis(tmp_path, monkeypatch):
+    clock = SimpleNamespace(now_s=0)
+    monkeypatch.setattr(
+        keeper, "time", SimpleNamespace(monotonic=lambda: clock.now_s, time_ns=lambda: clock.now_s * 10**9)
+    )
+    voter = keeper.Keeper(settings(tmp_path, SITES + ON), "primary", "r1", lambda: False)
     epoch = Epoch(ActiveSite(1, "primary", 1), False, (), (Voters(1, "primary", ("r1",)),))
     sights = dict.fromkeys(("primary", "dr", WITNESS), Sight(HELD, 0, 1))
-    keeper.observe(epoch, False, {0: 7})
-    keeper.observe(epoch, False, {0: 7})
-    assert keeper.write(WITNESS, sights) is None
-    keeper.observe(epoch, False, {0: 8})  # Only the probe's broker is lost.
-    assert keeper.write(WITNESS, sights).position.ends == {0: 8}
-    assert keeper.write(WITNESS, sights | {"primary": sights["primary"].failed()}) is None
+
+    def position_at(now_s, has_written, end):
+        clock.now_s = now_s
+        voter.observe(epoch, has_written, {0: end})
+        grant = voter.write(WITNESS, sights)
+        return grant and grant.position
+
+    assert position_at(0, False, 7) is None
+    assert position_at(1, True, 7) == position_at(20, False, 7) == Position(1_000, {0: 7})
+    assert position_at(21, False, 7) is None
+    assert position_at(22, False, 8) == Position(22_000, {0: 8})  # Only the probe's broker is lost.
+    sights["primary"] = sights["primary"].failed()
+    assert position_at(41, True, 9)
+    assert position_at(42, True, 9) is None
 
 
 @pytest.mark.parametrize(
