@@ -263,7 +263,9 @@ def test_restarts_and_a_pause_cause_no_failover_and_a_switchover_moves_the_lease
 def test_half_an_hour_of_overload_on_every_core_causes_no_failover(sites):
     with ExitStack() as busy:
         for _ in range(2 * os.cpu_count()):
-            process = busy.enter_context(subprocess.Popen([sys.executable, "-c", "while True: pass"]))
+            # The kernel may share the CPUs between sessions, so each loop gets its own.
+            loop = "import signal; signal.alarm(1_900)\nwhile True: pass"
+            process = busy.enter_context(subprocess.Popen([sys.executable, "-c", loop], start_new_session=True))
             busy.callback(process.kill)
         time.sleep(1_800)
     assert sites.epoch() == 1

@@ -23,7 +23,7 @@ WITHOUT_API = {
     "It prepares or repairs the servers that the API needs.": "setup apply, setup check, setup resume, jobs rebuild, "
     "site voters, site fold, site add, site rebuild, site remove, site accept-loss, archive restore, restore",
     "It belongs to a failover, which must work while the API is down.": "site switchover, site failover, "
-    "site takeover, site watch, site failback, site fork, site lag, drills run",
+    "site takeover, site watch, site pause, site back, site failback, site fork, site lag, drills run",
     "It checks or copies the log itself, without trusting a service.": "verify, rollouts check-build, archive write, "
     "archive status, backup",
     "It needs the secrets and programs of the executor, which the API must not use.": "actions try",
@@ -61,5 +61,7 @@ def test_every_new_route_is_tried_with_each_role_and_from_another_tenant():
     tried |= {"PUT /api/v1/ping/{name}", "PUT /api/v1/ping/{name}/{event}"}
     # These need a site that keeps output, so test_output_routes.py tries their roles and tenants.
     tried |= {"POST /api/v1/script-outputs", "GET /api/v1/jobs/{key}/output.txt"}
+    # These need no token and say nothing about a tenant. test_unattended_takeovers.py calls them without one.
+    tried |= {"GET /api/v1/health/accepting", "GET /api/v1/health/active"}
     assert routes - set(released) <= tried
     assert tried <= routes
