@@ -62,8 +62,9 @@ def test_the_report_agrees_with_a_recovery_time_that_was_measured_from_outside(t
         report, folder = drilled(tmp_path, small(IN_CI, tmp_path), "--stack", "--rate", 150)
     (failover,) = report["takeovers"]
     assert None not in (outside.fault_s, outside.command_s, outside.recovered_s), vars(outside)
-    assert failover["recovery_ms"] == pytest.approx(1000 * (outside.recovered_s - outside.fault_s), abs=500)
-    assert failover["published_ms"] == pytest.approx(1000 * (outside.recovered_s - outside.command_s), abs=500)
+    for figure, start_s in (("recovery_ms", outside.fault_s), ("published_ms", outside.command_s)):
+        # A consumer gets a record only after the projector has committed it, which its timestamp does not include.
+        assert -500 < 1000 * (outside.recovered_s - start_s) - failover[figure] < 1_500
     assert failover["command_at"] < failover["epoch_at"]
     assert failover["certified_ms"] < failover["published_ms"]
     assert report["scenario"]["rate"] == 150

@@ -76,7 +76,8 @@ def test_live_switchover_and_back_gives_a_verifiable_report(
     here.launch("reconciler", "--site", "dr", "--lease-ms", "1000")
     here.launch("projector")
     here.launch("projector", "--site", "dr")
-    load = here.raw_load(Workload(borg_rows(30_000)), each=10)
+    rows = [row for row in borg_rows(30_000) if not row.startswith(b"0,")]  # Those at time 0 end no job.
+    load = here.raw_load(Workload(rows), each=10)
 
     def is_saved() -> bool:
         return all(all(end_offsets(site.kafka, site.names.topic("state")).values()) for site in (here.site, here.dr))
