@@ -16,7 +16,7 @@ from support.command import finality
 _ROUNDS = 3
 _SCENARIOS = {"primary-killed": "A failover after the active site was killed", "planned": "A switchover and a failback"}
 _FIGURES = {
-    "recovery_ms": ("from the failure or the switchover's start until every partition has certified (RTO)", "ms"),
+    "recovery_ms": ("from the failure or the switchover's start until outcomes flow in every partition (RTO)", "ms"),
     "fault_ms": ("from the failure to the start of the command", "ms"),
     "led_ms": ("from the command until every partition has a leader", "ms"),
     "certified_ms": ("from the command until every partition has certified a result", "ms"),

@@ -91,6 +91,24 @@ def test_drill_meets_its_goals_and_its_report_verifies_by_public_key(name: str, 
     nothing_is_lost_and_the_report_verifies(folder, report, tmp_path)
 
 
+@pytest.mark.release
+def test_a_site_rereads_its_own_sources_if_the_lost_site_had_read_them(tmp_path: Path) -> None:
+    steps = [
+        "{wait: 2s, do: takeover}",
+        "{wait: 8s, do: pause, what: first.copier}",
+        "{wait: 4s, do: kill, what: second}",
+        "{do: takeover, kind: forced}",
+        "{do: resume, what: first.copier}",
+        "{wait: 3s, do: start, what: second}",
+        "{wait: 20s, do: heal}",
+    ]
+    path = tmp_path / "failover-back.yaml"
+    path.write_text(f"title: A failover back\npartitions: 2\nrate: 200\nsteps: [{', '.join(steps)}]\n")
+    report, _ = drilled(tmp_path, path, "--stack")
+    assert report["takeovers"][1]["stranded"] > 0
+    assert report["lost"] == 0
+
+
 def nothing_is_lost_and_the_report_verifies(folder: Path, report: dict[str, Any], tmp_path: Path) -> None:
     """These checks apply to every shipped scenario."""
     assert None not in [row["recovery_ms"] for row in report["takeovers"]]

@@ -169,6 +169,7 @@ def committed_under(topic_id: str, offset: int, stored_id: str | None) -> int:
     """Return a committed offset if it belongs to the topic `topic_id`, or -1 if it was stored for a deleted topic of
     the same name.
 
-    Older releases stored no topic ID, and their offsets count as valid.
+    Older releases stored no topic ID, and their offsets count as valid. After a failover, the ID is followed by `@` and
+    the epoch.
     """
-    return offset if stored_id in (None, "", topic_id) else -1
+    return offset if (stored_id or "").partition("@")[0] in ("", topic_id) else -1

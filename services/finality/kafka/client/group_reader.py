@@ -28,7 +28,7 @@ from concurrent.futures import Future, wait
 from contextlib import suppress
 from functools import partial
 from threading import Lock
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 from confluent_kafka import OFFSET_END, Consumer, KafkaError, KafkaException, Message, TopicPartition
 
@@ -69,6 +69,16 @@ _DAMAGED = (KafkaError._BAD_MSG, KafkaError.INVALID_MSG, KafkaError.INVALID_MSG_
 _WHERE = "ingest's source topics"
 
 
+class Rewind(Protocol):
+    """Tells a reader which committed offsets it cannot trust, because a lost site may have committed them."""
+
+    def tag(self) -> str:
+        """Return the suffix of the metadata of trusted offsets, or "" if all are trusted."""
+
+    def floor(self, topic_id: str, partition: int) -> int | None:
+        """Return the offset at which to resume instead of an untrusted one, or None to keep that."""
+
+
 class KafkaGroupReader:
     """A `GroupReader` over `topics`, or else over all topics whose names start with `prefix`.
 
@@ -93,6 +103,7 @@ class KafkaGroupReader:
         owed: Callable[[], Mapping[tuple[str, int], int]] = dict,
         is_quick: bool = False,
         idle_topic: str = "",
+        rewind: Rewind | None = None,
     ) -> None:
         """Create the consumer without joining the group yet. Raises `UsageError` for a topic that does not exist."""
         self._settings = settings
@@ -117,6 +128,8 @@ class KafkaGroupReader:
         self._consumer, self.events = open_consumer(settings, group, config | (_QUICK if is_quick else {}))
         self._idle_topic = idle_topic
         self._is_idle = False
+        self._rewind = rewind
+        self._tag = ""
         self._wanted = list(topics) or ["^" + prefix.replace(".", "[.]") + ".+"]
         self._is_member = self._must_rejoin = False
         self._committing: Future[object] | None = None
@@ -246,7 +259,10 @@ class KafkaGroupReader:
         """Commit resume offsets. Raises `Retry` if the group has rebalanced or does not respond."""
         if not offsets:
             return
-        places = [TopicPartition(place.topic, place.partition, offset, place.topic_id) for place, offset in offsets]
+        places = [
+            TopicPartition(place.topic, place.partition, offset, place.topic_id + self._tag)
+            for place, offset in offsets
+        ]
         self._await_commit()
         self._committing = call_in_background(partial(self._consumer.commit, offsets=places, asynchronous=False))
         self._await_commit(_CALL_S)
@@ -361,6 +377,7 @@ class KafkaGroupReader:
         starts = []
         committed = committed_rows(consumer, partitions)
         owed = self._owed()  # The previous owner can only add offsets beyond those that it committed.
+        self._tag = self._rewind.tag() if self._rewind is not None else ""
         topics = sorted({row.topic for row in partitions})
         ids = dict(zip(topics, map_concurrently(self._ids.ask_during_rebalance, topics), strict=True))
         watermarks = watermarks_of(self._settings, consumer, committed, _CALL_S)
@@ -371,6 +388,9 @@ class KafkaGroupReader:
                 self._require_same_topic(place, end)
             stood = self._standing_in(place, offset, first)
             stood = min(stood, owed.get((place.topic_id, row.partition), stood))
+            if self._rewind is not None and offset > first and not (row.metadata or "").endswith(self._tag):
+                floor = self._rewind.floor(place.topic_id, row.partition)
+                stood = stood if floor is None else min(stood, max(floor, first))
             resume = self._over_gaps(place.topic_id, row.partition, stood)
             if resume < first:
                 raise self._overtaken(place, resume, first)
