@@ -16,7 +16,8 @@ def test_every_route_documents_its_error_responses() -> None:
     for path, methods in api_document()["paths"].items():
         for method, operation in methods.items():
             answers = operation["responses"]
-            assert {"400", "401", "429", "503"} <= set(answers), (path, method)
+            is_health_check = path.startswith("/api/v1/health/")  # It has no input, no token and no rate limit.
+            assert ({"503"} if is_health_check else {"400", "401", "429", "503"}) <= set(answers), (path, method)
             for code, answer in answers.items():
                 kinds = list(answer.get("content", {}))
                 assert code < "400" or kinds == ["application/problem+json"], (path, method, code)

@@ -11,13 +11,17 @@ from litestar import Response, Router, get
 from litestar.openapi import ResponseSpec
 
 from finality.api.backend.kafka_reachability import KafkaContact
+from finality.api.documents import Problem
 from finality.api.documents.health import Health
+from finality.api.http.error_responses import PROBLEM, problem
 from finality.core.errors import OutOfContact
 from finality.core.names import Names
 from finality.host.active_site import ActiveSiteCheck
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import end_offsets
 from finality.settings import Context
+
+_UNCACHED = {"Cache-Control": "no-store"}
 
 
 class Destination:
@@ -71,23 +75,20 @@ def _ask(kafka: KafkaSettings, topic: str, timeout_s: float) -> None:
 
 def health_routes(health: Callable[[], Health]) -> Router:
     """Return the routes for health checks. They need no token, and answer from memory."""
-    shared: dict[str, Any] = {
-        "security": [{}],
-        "sync_to_thread": False,
-        "responses": {503: ResponseSpec(Health, description="The answer is no.")},
-    }
+    refusal = ResponseSpec(Problem, media_type=PROBLEM, description="The answer is no.", generate_examples=False)
+    shared: dict[str, Any] = {"security": [{}], "sync_to_thread": False, "responses": {503: refusal}}
 
-    def answer(found: Health, is_so: bool) -> Response[Health]:
-        return Response(found, status_code=200 if is_so else 503, headers={"Cache-Control": "no-store"})
+    def answer(found: Health, is_so: bool, denial: str) -> Response[Any]:
+        return Response(found, headers=_UNCACHED) if is_so else problem(503, denial, _UNCACHED)
 
     @get("/accepting", summary="Check whether this API accepts reports", **shared)
     def accepting() -> Response[Health]:
-        """Point the health check of a load balancer for HTTP producers here."""
-        return answer(found := health(), found.accepting)
+        """Responds with 200 if this API can store reports. It needs no token."""
+        return answer(found := health(), found.accepting, "this API cannot reach the site that stores reports")
 
     @get("/active", summary="Check whether this API's site is active", **shared)
     def active() -> Response[Health]:
-        """Point the health check of a DNS name for Kafka producers here."""
-        return answer(found := health(), found.active)
+        """Responds with 200 if this API's site is active and backed. It needs no token."""
+        return answer(found := health(), found.active, "this site is not active, not backed or cannot reach its Kafka")
 
     return Router("/api/v1/health", route_handlers=[accepting, active], tags=["sites"])
