@@ -121,6 +121,7 @@ def sites(make):
 def test_a_lost_site_is_replaced_and_returns_as_the_standby(sites):
     assert [sites.health(site, "active") for site in SITES] == [200, 503]
     assert [sites.health(site, "accepting") for site in SITES] == [200, 200]
+    assert sites.served["dr"].events("failover_blocked") == []
     client = Finality(*sites.urls.values())
     sites.lose_primary()
     sites.await_flow()

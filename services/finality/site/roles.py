@@ -80,7 +80,7 @@ def statuses_of(context: Context, names: Sequence[str], takeovers: Takeovers | N
     """
     readings = dict(zip(context.sites, map_concurrently(partial(_read, context), context.sites), strict=True))
     opened = {name: row.site for name, row in readings.items() if row.site is not None}
-    newest = max((row.control for row in readings.values()), key=lambda one: (one.leads is not None, one.last))
+    newest = max((row.control for row in readings.values()), key=lambda one: (one.leads is not None, one.authority))
     said = {
         name: Said(control.leads, control.is_forced, site.names.generation, _is_forked(name, opened, newest))
         for name, (_, site, control, _) in readings.items()

@@ -91,6 +91,7 @@ def test_a_voter_holds_the_configured_collectors_until_it_has_read_their_positio
     launch = Mock()
     ports = Mock(on_close=())
     site.context.topics.allow = ()
+    site.context.failover.is_on = False
     launch.shared.context = CONTEXT
     _with_watches(site, launch, ports)
     behind = ports._replace.call_args.kwargs["collectors"]

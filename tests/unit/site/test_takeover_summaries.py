@@ -8,7 +8,8 @@ import pytest
 from finality.core.errors import DependencyError, UsageError
 from finality.core.hashing import encode
 from finality.core.log.commands import CommandRecord
-from finality.core.log.control_topic import Numbered
+from finality.core.log.control_topic import ControlLog, Numbered
+from finality.core.records import COMMAND, FORCED, GENESIS, KIND, Record
 from finality.site.fork import query_sites, takeovers
 from support.histories.fork_reports import GENESIS_VALUE, forked, report
 
@@ -59,3 +60,14 @@ def test_the_epochs_of_a_restore_are_no_takeovers(monkeypatch):
     assert takeovers.takeovers_of(context, 5) == []
     with pytest.raises(UsageError, match="a restore began epoch 3"):
         query_sites.fork_of(context)
+
+
+def test_a_failover_is_dated_by_the_site_that_recorded_it_first(monkeypatch):
+    command = encode(CommandRecord(2, 0, "epoch", generation=1, site="dr"))
+    logs = {"primary": ControlLog(), "dr": ControlLog()}
+    for log, at_ms in zip(logs.values(), (9_000, 1_000), strict=True):
+        log.read(Record(0, 0, None, GENESIS_VALUE, ((KIND, GENESIS),)))
+        log.read(Record(0, 1, None, command, ((KIND, COMMAND), (FORCED, b"")), at_ms))
+    monkeypatch.setattr(query_sites, "read_control", lambda name, names: logs[name])
+    sites = SimpleNamespace(open=lambda name: SimpleNamespace(kafka=name, names=None))
+    assert query_sites.newest_control(SimpleNamespace(sites=logs), sites)[1].forced_at == 10**9

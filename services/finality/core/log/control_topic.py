@@ -160,6 +160,14 @@ class ControlLog:
         return accepted[-1] if accepted else None
 
     @property
+    def authority(self) -> tuple[int, int, int]:
+        """Orders the control topics of the sites, with the best informed one last.
+
+        A returning site records a failover late, so of two equal topics, the one that had the epoch first wins.
+        """
+        return (*self.last, -self.ordered_at_ms)
+
+    @property
     def leads(self) -> ActiveSite | None:
         """The active site and its epoch, according to the commands read so far."""
         return None if self.active is None else ActiveSite(self.last[0], *self.active)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from math import inf
 
 from finality.core import backing
 from finality.core.alerts import FAILOVER_BLOCKED
@@ -23,6 +24,7 @@ from finality.site.takeover.run import order_failover
 
 FENCED = "automatically, because its backing had lapsed"
 _RETRY_S = 2.0
+_PATIENCE_S = 6.0  # After a start of everything, the parties become free for both sites at the same moment.
 _CLAIM_S = 2.0
 _POLL_S = 0.02
 
@@ -36,6 +38,7 @@ class Promotion:
         self._open_own = open_own
         self._keeper = keeper
         self._retry_at_s = 0.0
+        self._lapsed_at_s = inf
         self._suspended_by = ""
 
     def step(self, watch: BackingWatch, active: ActiveSite) -> None:
@@ -44,7 +47,9 @@ class Promotion:
         if active.site == self._site or len(parties) < backing.MAJORITY:
             FAILURES.resolve(FAILOVER_BLOCKED, self._site)
             self._suspended_by = ""
+            self._lapsed_at_s = inf
             return
+        self._lapsed_at_s = min(self._lapsed_at_s, time.monotonic())
         if time.monotonic() < self._retry_at_s or self._is_suspended(watch, active):
             return
         try:
@@ -52,7 +57,7 @@ class Promotion:
         except FinalityError as error:
             obstacle = str(error)
         self._retry_at_s = time.monotonic() + _RETRY_S
-        if obstacle:
+        if obstacle and time.monotonic() - self._lapsed_at_s >= _PATIENCE_S:
             text = (
                 f"{active.site} has stopped working, and {self._site} does not take over, because {obstacle}. Repair "
                 f"{active.site}, or run: finality site failover --to {self._site} --fenced 'its backing has lapsed'"

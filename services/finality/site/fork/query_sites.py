@@ -156,7 +156,7 @@ def newest_control(context: Context, sites: KnownSites | None = None) -> tuple[O
     found = [answer for answer in answers if not isinstance(answer, FinalityError)]
     if not found:
         raise next((one for one in answers if isinstance(one, TopicAbsent)), DependencyError(str(answers[0])))
-    return max(found, key=lambda answer: answer[1].last)
+    return max(found, key=lambda answer: answer[1].authority)
 
 
 def _outcome_of(entries: list[CertifiedEntry]) -> str:
