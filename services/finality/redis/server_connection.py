@@ -65,7 +65,6 @@ class RedisOptions:
     """
 
     timeout_s: float = 0.25
-    pause_factor: float = _PAUSE_FACTOR
     username: str = ""
     password: str = field(default="", repr=False)
     ca_file: str = ""
@@ -74,6 +73,7 @@ class RedisOptions:
     check_hostname: bool = True
     sentinel_username: str = ""
     sentinel_password: str = field(default="", repr=False)
+    pause_factor: float = _PAUSE_FACTOR
 
     @property
     def max_timeout_s(self) -> float:
