@@ -8,7 +8,7 @@ from contextlib import closing
 
 from msgspec.structs import replace
 
-from finality.core.backing import WITNESS, Grant
+from finality.core.backing import MAJORITY, WITNESS, Grant
 from finality.core.contracts.format_durations import rounded_duration
 from finality.core.errors import Failed, FinalityError
 from finality.core.names import Names
@@ -17,6 +17,7 @@ from finality.redis.grant_store import GrantStore
 from finality.settings import Context
 from finality.site.open_site import OpenSite, options_of_table
 
+BACK_COMMAND = "finality site back --fenced 'why the other site cannot run'"
 _TRIES = 10  # The voters write several times a second.
 
 Answers = dict[str, Grant | FinalityError]
@@ -85,7 +86,13 @@ def readiness_line(site: OpenSite) -> str:
     """Return the state of the automatic failover, for the status. It names no server."""
     answers = read_grants(site)
     grants = [answer for answer in answers.values() if isinstance(answer, Grant)]
-    if silent := [party_name(party) for party, answer in answers.items() if not isinstance(answer, Grant)]:
+    silent = [party_name(party) for party, answer in answers.items() if not isinstance(answer, Grant)]
+    if len(grants) < MAJORITY and not any(row.alone_in for row in grants):
+        return (
+            f"a site that reaches neither {' nor '.join(silent)} publishes no outcomes "
+            f"(if the other site is stopped, run: {BACK_COMMAND})"
+        )
+    if silent:
         return f"automatic failover cannot use {' or '.join(silent)}"
     reason = suspension(grants, time.time_ns() // 10**6)
     return f"automatic failover is suspended, because {reason}" if reason else "automatic failover is on"

@@ -47,9 +47,14 @@ class Destination:
         With one site, there is no other API, so a report waits for Kafka to return.
         """
         name = self._wanted()
-        if len(self._contacts) > 1 and not self._reaches(name):
+        if len(self._contacts) == 1 or self._reaches(name):
+            return name
+        if name == self._active.name():
             raise OutOfContact(f"this API cannot reach the site {name}, which stores reports; use the other site's API")
-        return name
+        raise OutOfContact(
+            f"the active site is not backed, and this API cannot reach the site {name}, which may have taken over; "
+            "use the other site's API, or retry later"
+        )
 
     def health(self) -> Health:
         """Return whether reports can be stored, and whether this API's site is active and working."""

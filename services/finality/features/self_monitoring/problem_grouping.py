@@ -42,6 +42,7 @@ _BY_SUBJECT = (
     "RECEIVER_FAILING",
     "SITE_SILENT",
 )
+_NEED_BACKING = (("COMPONENT_STOPPED", "validator"), ("COMPONENT_STOPPED", "api"))
 _LATE_REPORTS = ("SOURCE_BEHIND", "COLLECTOR_BEHIND")
 
 
@@ -99,8 +100,8 @@ def _without_explained(findings: list[MonitorProblem]) -> list[MonitorProblem]:
     if any(row.group == "component/index" for row in findings):
         findings = [row for row in findings if row.name != "PROBE_LOST"]
     names = {row.name for row in findings}
-    if "SITE_NOT_BACKED" in names:  # The validator then stands by.
-        findings = [row for row in findings if (row.name, row.subject) != ("COMPONENT_STOPPED", "validator")]
+    if "SITE_NOT_BACKED" in names:  # The validator then stands by, and the API may have no site to store reports at.
+        findings = [row for row in findings if (row.name, row.subject) not in _NEED_BACKING]
     explained = {"copier"} if "SITE_SILENT" in names else set()
     if any((row.name, row.cause) == ("STALLED", "REDIS") for row in findings):
         explained.add("projector")  # Its job table waits for the same Redis as the voters.

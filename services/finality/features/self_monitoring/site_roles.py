@@ -11,7 +11,7 @@ from finality.features.alerts.notification import moment
 from finality.features.self_monitoring.notifier import SYSTEM_ALERTS
 from finality.features.self_monitoring.problem_grouping import MonitorProblem
 from finality.host.active_site import ActiveSiteCheck, Epoch
-from finality.site.parties import party_name
+from finality.site.parties import BACK_COMMAND, party_name
 
 _NOTICE_MS = 900_000
 _LATE_NOTICE_MS = 86_400_000  # A takeover that no monitor has announced is still news for this long.
@@ -44,14 +44,14 @@ def check_backing(active: ActiveSiteCheck) -> Iterator[MonitorProblem]:
         cause = "check that a quorum of its voters runs, and see their logs"
         epoch = active.epoch()
         if epoch is not None and any(row.grant.epoch > epoch.active.epoch for row in active.backing.sights.values()):
-            cause = "the other site has taken over. If this site was restored instead, run 'finality site back'"
+            cause = f"the other site has taken over. If this site was restored instead, run: {BACK_COMMAND}"
         elif len(troubles) > 1:
             cause = (
                 f"it reaches neither {' nor '.join(map(party_name, troubles))}. The other site may have taken over; "
-                "if you are sure that it is stopped, run 'finality site back'"
+                f"if you are sure that it is stopped, run: {BACK_COMMAND}"
             )
         text = f"this site is not backed, so it publishes no outcome, sends no job alert and starts no action; {cause}"
         yield MonitorProblem("SITE_NOT_BACKED", "", text)
-    elif WITNESS in troubles:
+    if WITNESS in troubles:
         text = f"the witness cannot be used, so the loss of a site or a link would need a person: {troubles[WITNESS]}"
         yield MonitorProblem("WITNESS_UNAVAILABLE", "", text)
