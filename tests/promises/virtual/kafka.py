@@ -212,7 +212,7 @@ class GroupReader(ModelGroupReader):
         self._paused = {}
 
     @classmethod
-    def of_own_topics(cls, cluster, group, prefix, topics, *_):
+    def of_own_topics(cls, cluster, group, prefix, topics, *_, **__):
         return cls(
             cluster, cluster.groups.setdefault(group, ModelGroup(cluster, topics)) if topics else cluster.groups["raw"]
         )
