@@ -35,8 +35,10 @@ def seen():
 
 
 @pytest.mark.parametrize("name", ROUTINE)
-def test_routine_operations_send_no_alert_and_keep_heartbeat(seen, name):
-    assert seen[name]["alerts"] == seen[name]["status"] == []
+def test_routine_operations_send_only_a_takeover_notice_and_keep_heartbeat(seen, name):
+    notices = [("opened", "dr/takeover/2")] if name == "switchover" else []
+    assert [(row["type"], row["contract"]) for row in seen[name]["alerts"]] == notices
+    assert seen[name]["status"] == []
     gaps = [after - before for before, after in pairwise(seen[name]["beats"])]
     assert len(gaps) >= 7
     assert max(gaps) < (70 if name == "none" else 180)
