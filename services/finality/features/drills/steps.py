@@ -175,7 +175,7 @@ class Operator:
     def _await_failover(self, to: str) -> None:
         """Wait until the standby has made itself active, and move the load as producers that follow the role do."""
         self._journal.note("await-failover", to=to, epoch=self._epoch + 1)
-        self._journal.tell(f"waiting for {to} to take over by itself")
+        self._journal.tell(f"waiting for {to} to take over automatically")
         control = ControlLog()
         with closing(open_site(self._ground.place.context, to).reader("control", {0: 0})) as reader:
 
@@ -194,7 +194,7 @@ class Operator:
 
     def _await_standby(self, site: str) -> None:
         """Wait until a site is ready to take over. One that a failover has replaced first needs new topics."""
-        self._journal.tell(f"waiting for {site} to become the standby by itself")
+        self._journal.tell(f"waiting for {site} to become the standby automatically")
         deadline = time.monotonic() + _COMMAND_S
         while site in self._replaced and self._generation_of(site) <= self._replaced[site]:
             if time.monotonic() > deadline:
