@@ -17,28 +17,40 @@ export class Refused extends Error {
 /** With this parameter, the API shows a reported success as one at once, if no requirement is unmet or unknown. */
 export const PROVISIONAL = { provisional: true }
 
-/** Requests a path under /api/v1 and returns the response's data. Throws `Refused`. */
-export async function ask(path, { method = 'GET', body, timeoutMs = TIMEOUT_MS } = {}) {
-  const headers = { accept: 'application/json', ...(body && { 'content-type': 'application/json' }) }
+/**
+ * Requests a URL, and returns a successful response with its complete content. Throws `Refused`.
+ * @param {string} url
+ * @param {RequestInit & { timeoutMs?: number }} [options] A `timeoutMs` of 0 means no limit.
+ * @returns {Promise<{ response: Response, content: Blob }>}
+ */
+export async function request(url, { timeoutMs = TIMEOUT_MS, ...options } = {}) {
   const signal = timeoutMs ? AbortSignal.timeout(timeoutMs) : undefined
-  let answer
-  let text
+  let response
+  let content
   try {
-    answer = await fetch(prefixed(`/api/v1${path}`), { method, headers, signal, body: body && JSON.stringify(body) })
-    text = await answer.text()
-  } catch (error) {
-    if (error.name === 'TimeoutError') throw new Refused(0, 'The request timed out', `The server did not respond within ${timeoutMs / 1000} seconds.`)
+    response = await fetch(url, { ...options, signal })
+    content = await response.blob()
+  } catch {
+    if (signal?.aborted) throw new Refused(0, 'The request timed out', `The server did not respond within ${timeoutMs / 1000} seconds.`)
+    if (response) throw new Refused(0, 'The response is incomplete', 'The connection was closed early. Try again.')
     throw new Refused(0, 'The server cannot be reached', 'Check your network connection and that the API is running.')
   }
-  let said = null
+  if (response.ok) return { response, content }
+  const problem = await content.text().then(JSON.parse).catch(() => null)
+  throw new Refused(response.status, problem?.title ?? `The server responded with status ${response.status}`, problem?.detail ?? '')
+}
+
+/** Requests a path under /api/v1 and returns the response's data. Throws `Refused`. */
+export async function ask(path, { method = 'GET', body, timeoutMs } = {}) {
+  const headers = { accept: 'application/json', ...(body && { 'content-type': 'application/json' }) }
+  const { response, content } = await request(prefixed(`/api/v1${path}`), { method, headers, timeoutMs, body: body && JSON.stringify(body) })
+  const text = await content.text()
+  showAge(response)
   try {
-    said = text ? JSON.parse(text) : null
+    return text ? JSON.parse(text) : null
   } catch {
-    if (answer.ok) throw new Refused(answer.status, 'The response is not valid', 'A proxy between your browser and the API may have changed it.')
+    throw new Refused(response.status, 'The response is not valid', 'A proxy between your browser and the API may have changed it.')
   }
-  if (!answer.ok) throw new Refused(answer.status, said?.title ?? `The server responded with status ${answer.status}`, said?.detail ?? '')
-  showAge(answer)
-  return said
 }
 
 /** Requests several paths. A failed request yields a `Refused` in its position and does not affect the others. */

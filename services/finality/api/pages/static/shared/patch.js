@@ -1,7 +1,9 @@
 // Updates a DOM tree in place to match a newly rendered one, which preserves focus, selection, open details and the
-// scroll position. Rows are matched by their `data-key`.
+// scroll position. Rows are matched by their `data-key`. A node with `data-kept` and the attribute `aria-busy` belong to
+// an action, so they stay.
 
 const keyOf = (node) => node.dataset?.key
+const firstRendered = (node) => (node?.dataset?.kept === undefined ? node : firstRendered(node.nextSibling))
 
 /** Whether two trees have the same rows in the same order. */
 export function sameRows(old, fresh) {
@@ -33,7 +35,7 @@ export function patch(old, fresh) {
 }
 
 function patchAttributes(old, fresh) {
-  const kept = old.nodeName === 'DETAILS' ? 'open' : ''
+  const kept = old.nodeName === 'DETAILS' ? 'open' : 'aria-busy'
   for (const { name } of [...old.attributes]) {
     if (name !== kept && !fresh.hasAttribute(name)) old.removeAttribute(name)
   }
@@ -44,7 +46,7 @@ function patchAttributes(old, fresh) {
 
 function patchChildren(old, fresh) {
   const rows = new Map([...old.children].filter((child) => keyOf(child) !== undefined).map((child) => [keyOf(child), child]))
-  let next = old.firstChild
+  let next = firstRendered(old.firstChild)
   for (const child of [...fresh.childNodes]) {
     const alike = next && next.nodeName === child.nodeName && keyOf(next) === undefined ? next : null
     const known = keyOf(child) === undefined ? alike : rows.get(keyOf(child))
@@ -52,13 +54,13 @@ function patchChildren(old, fresh) {
       old.insertBefore(child, next)
       continue
     }
-    if (known === next) next = next.nextSibling
+    if (known === next) next = firstRendered(next.nextSibling)
     else old.insertBefore(known, next)
     patch(known, child)
   }
   while (next) {
     const gone = next
-    next = next.nextSibling
+    next = firstRendered(next.nextSibling)
     gone.remove()
   }
 }

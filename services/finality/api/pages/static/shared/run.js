@@ -1,6 +1,8 @@
 // The page lifecycle: fetches a page's data, renders it, refreshes it while it is visible, and reports errors.
 
+import { perform } from './action.js'
 import { Refused } from './api.js'
+import { handleDownloads } from './downloads.js'
 import { element } from './elements.js'
 import { follow } from './live.js'
 import { showNavigation } from './navigation.js'
@@ -18,7 +20,8 @@ const live = document.getElementById('live')
 
 /**
  * Runs a page. `load` fetches its data, `draw` renders it, and `concerns` tests whether a changed job affects it. With
- * `holds`, new rows appear only when the user requests them. `actions` maps each button's `data-do` to its handler.
+ * `holds`, new rows appear only when the user requests them. `actions` maps each button's `data-do` to its handler,
+ * which runs through `perform` and receives the button and a function that shows its progress.
  * Returns `redraw`, which renders the last data again, and `reload`, which fetches new data first. `redraw(false)`
  * also adds and removes rows while the page is in use.
  */
@@ -90,8 +93,10 @@ export function run({ load, draw, concerns = () => true, holds = false, actions 
   content.before(newer)
   content.addEventListener('click', (event) => {
     const button = event.target.closest('button[data-do]')
-    if (button) ({ again: () => ask(false), ...actions })[button.dataset.do]?.(button)
+    const handler = button && { again: () => ask(false), ...actions }[button.dataset.do]
+    if (handler) perform(button, (showProgress) => handler(button, showProgress))
   })
+  handleDownloads()
   const unfollow = follow((job) => concerns(job) && soon(), (streams) => {
     page.streams = streams
     if (streams) ask()
