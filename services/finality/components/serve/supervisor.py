@@ -16,8 +16,7 @@ from finality.host.runner import Policy, Runner, collect_closed
 from finality.runtime.service_log import SERVICE_LOG
 from finality.site.open_site import open_site
 
-_STEP_S = 0.5
-_TAKEOVER_STEP_S = 0.05  # Consumers at the new standby wait for its copier.
+_STEP_S = 0.1  # After a switchover, consumers wait for the copier of the new standby.
 _TAKEOVER_S = 10.0
 _RECHECK_S = 1.0  # between two checks of a role that is not settled
 _ARCHIVE_S = 30.0  # The archive role can last for days, so between these full checks only new topics are looked for.
@@ -56,7 +55,7 @@ class Supervisor:
     def step(self) -> int:
         """Check the role, then start and stop components. Raises `DependencyError` while the site's Kafka is down."""
         if self._role is not None:
-            time.sleep(_TAKEOVER_STEP_S if self._is_in_takeover() else _STEP_S)
+            time.sleep(_STEP_S)
         role = self._current_role()
         wanted = tasks_of(role, self._selected, self._shared.context, self._shared.site)
         self._retire(wanted)

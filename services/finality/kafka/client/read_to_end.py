@@ -190,7 +190,7 @@ def last_records(
     """Return up to `count` last records. It searches further back if some offsets hold no record."""
     end = end_offsets(settings, topic, (partition,), isolation)[partition]
     first = start_offsets(settings, topic, (partition,))[partition]
-    reach = count
+    reach = count + 1 if isolation == "read_committed" else count  # A transaction ends with a marker.
     while count > 0:
         begin = max(first, end - reach)
         found = list(read_to_end(settings, topic, partition, begin, isolation, upto=end))
