@@ -71,7 +71,7 @@ class RecordReader(Protocol):
         """
 
     def hurry(self) -> None:
-        """Refresh the end offsets soon instead of at the next one-second interval.
+        """Refresh the end offsets soon instead of at the next one-second interval, and hold no batch back.
 
         The caller repeats the call until it has end offsets that are new enough.
         """

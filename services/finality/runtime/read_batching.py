@@ -38,6 +38,11 @@ class _Gathering:
     def __getattr__(self, name: str) -> Any:
         return getattr(self._reader, name)
 
+    def hurry(self) -> None:
+        """Treat the next batches as those after a quiet time."""
+        self._due = float("-inf")
+        self._reader.hurry()
+
     def poll(self, limit: int, timeout_s: float) -> list[Any]:
         pause_s = max(0.0, self._due - self._now())
         if pause_s:

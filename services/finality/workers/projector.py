@@ -262,6 +262,8 @@ class Projector:
             said = read_said(attested.entry)
             if said.job.startswith(PROBE_PREFIX) or (said.kind == "control" and not is_takeover(attested)):
                 continue
+            if said.kind == "control":  # Consumers wait for the first entries of the new site.
+                self._log.hurry()
             for target in ways.get(said.kind, ()):
                 if target.begins < 0:
                     if said.kind not in _MARKS:

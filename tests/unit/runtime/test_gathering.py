@@ -17,6 +17,9 @@ class Topic:
     def sleep(self, seconds):
         self.now += seconds
 
+    def hurry(self):
+        self.is_hurried = True
+
     def poll(self, limit, timeout_s):
         self.now = min(max(self.now, self.arrivals[0]), self.now + timeout_s)
         found = [at for at in self.arrivals[:limit] if at <= self.now]
@@ -51,3 +54,15 @@ def test_occasional_records_and_short_bursts_do_not_wait():
 
 def test_a_backlog_does_not_wait():
     assert max(map(max, read([0.0] * 5_050))) == 0
+
+
+def test_a_hurried_reader_hands_out_the_next_batches_at_once():
+    topic = Topic([number / 200 for number in range(2_000)])
+    reader = gathering(topic, 0.1, lambda: topic.now, topic.sleep)
+    while topic.now < 5:
+        reader.poll(100, 0.03)
+    reader.hurry()
+    before = topic.now
+    assert all(reader.poll(100, 0.03) for _ in range(10))
+    assert topic.now - before < 0.051
+    assert topic.is_hurried
