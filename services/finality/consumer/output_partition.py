@@ -78,6 +78,8 @@ class OutputPartition:
         self.offsets = offsets
         self._scan = scan
         self._next_at: dict[int, Label | None] = {}
+        self._kept_offsets = range(0)
+        self._kept: list[Label] = []  # the records at `_kept_offsets`
 
     def __str__(self) -> str:
         return f"topic {self.topic} at {self.site}, partition {self.partition}"
@@ -157,6 +159,16 @@ class OutputPartition:
         return self._next_at[offset]
 
     def _labels(self, offsets: range) -> Iterator[Label]:
+        """Yield the records at these offsets. The searches for one position end in the same short range."""
+        kept = self._kept_offsets
+        if offsets.start < kept.start or offsets.stop > kept.stop:
+            if len(offsets) > 2 * _SHORT:
+                return self._read(offsets)
+            self._kept = list(self._read(offsets))
+            self._kept_offsets = offsets
+        return (label for label in self._kept if label.offset in offsets)
+
+    def _read(self, offsets: range) -> Iterator[Label]:
         for record in self._scan(offsets):
             headers = {name: content or b"" for name, content in record.headers}
             try:

@@ -7,6 +7,7 @@ refusal. Every method raises only `FinalityError`.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from time import monotonic
@@ -145,17 +146,23 @@ class OutputStream(_Client):
 
     def __init__(self, settings: KafkaSettings, name: str) -> None:
         super().__init__(settings, name, _COMMITTED)
+        self._assigned: Counter[str] = Counter()  # the number of partitions, by topic
 
     def start(self, topic: str, partition: int, offset: int) -> None:
         """Begin to read a partition at an offset."""
         with self._translated():
-            self._consumer.list_topics(topic, timeout=_TIMEOUT_S)  # Otherwise it finds the leader only after a second.
+            # Without this request, the client finds a new topic's leaders only after a second. For a topic that it
+            # already reads, the request would only wait behind a fetch.
+            if not self._assigned[topic]:
+                self._consumer.list_topics(topic, timeout=_TIMEOUT_S)
             self._consumer.incremental_assign([TopicPartition(topic, partition, offset)])
+        self._assigned[topic] += 1
 
     def stop(self, topic: str, partition: int) -> None:
         """Stop reading a partition, and discard what was fetched from it."""
         with self._translated():
             self._consumer.incremental_unassign([TopicPartition(topic, partition)])
+        self._assigned[topic] -= 1
 
     def read(self, wait_s: float) -> list[Message]:
         """Return the records that have arrived, after waiting up to `wait_s` for the first.

@@ -127,3 +127,11 @@ def test_a_translation_stops_at_the_group_although_records_appear_during_its_sea
     target._scan = sites.standby.view()._scan
     source = sites.active.view()
     assert last_shared(source, source.first_after(9), target).number == 10
+
+
+def test_the_search_for_a_recent_position_reads_no_record_twice():
+    sites, reader = having_read(50)
+    sites.certify(5)
+    sites.active.reads = 0
+    locate(Position.parse(reader.stored, 0), sites.active.view(), [])
+    assert sites.active.reads <= 55 + 2  # It looks at the newest records first.
