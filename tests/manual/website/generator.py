@@ -15,8 +15,7 @@ from pathlib import Path
 
 from manual.website.conversion import convert_page
 from manual.website.navigation import navigation
-from support.machine_lock import machine_lock
-from support.servers.environments import clean_variables, programs_of
+from support.servers.environments import clean_variables, node_modules_of, programs_of
 from support.tree import ROOT
 
 CONFIGURATION = ROOT / "deploy" / "website"
@@ -33,7 +32,7 @@ _COPIED_FILES = (  # These are the scripts that pages load, and the licences of 
 def build_website(target: Path, root: Path = ROOT) -> None:
     """Replace the folder `target` with the website of a checkout. Raises `SystemExit` if a link is broken."""
     programs = programs_of("docs")
-    modules = _installed_scripts(programs.parent)
+    modules = node_modules_of(CONFIGURATION)
     with tempfile.TemporaryDirectory(prefix="finality-website-") as name:
         work = Path(name)
         pages = work / "pages"
@@ -47,20 +46,6 @@ def build_website(target: Path, root: Path = ROOT) -> None:
         _replace_search(modules, work / "site")
         shutil.rmtree(target, ignore_errors=True)
         shutil.copytree(work / "site", target)
-
-
-def _installed_scripts(home: Path) -> Path:
-    lock = (CONFIGURATION / "package-lock.json").read_bytes()
-    ready = home / "node_modules" / ".lock"
-    with machine_lock("environment-docs"):
-        if not ready.exists() or ready.read_bytes() != lock:
-            if not shutil.which("npm"):
-                raise SystemExit("The website's diagrams and search need packages from npm. Install npm (Debian: npm).")
-            for name in ("package.json", "package-lock.json"):
-                shutil.copyfile(CONFIGURATION / name, home / name)
-            _run(home, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund")
-            ready.write_bytes(lock)
-    return ready.parent
 
 
 def _copy_scripts(modules: Path, target: Path) -> None:

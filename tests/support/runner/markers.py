@@ -6,7 +6,8 @@ import pytest
 
 _RELEASE = ("tests/containers/", "tests/release/", "tests/systems/")
 _QUICK = ("tests/unit/", "tests/property/")
-_WITHOUT_SERVERS = (*_QUICK, "tests/accelerator/", "tests/operations/", "tests/promises/", "tests/simulation/")
+_COMPUTING = ("tests/accelerator/", "tests/lint/", "tests/operations/", "tests/promises/", "tests/simulation/")
+_WITHOUT_SERVERS = (*_QUICK, *_COMPUTING)
 _ONE_JOB = "tests/stack/test_testing_module.py::test_testing_module_works_with_its_own_stack"
 
 

@@ -93,3 +93,21 @@ def conda_programs(package: str, version: str) -> Path:
             assert not failure, f"{package} could not be installed: {failure[-2000:]}"
             ready.touch()
     return home / "bin"
+
+
+def node_modules_of(project: Path) -> Path:
+    """The `node_modules` folder with the locked packages of an npm project, which is installed if it is missing."""
+    lock = (project / "package-lock.json").read_bytes()
+    home = HOME / f"npm-{project.name}"
+    ready = home / "node_modules" / ".lock"
+    with machine_lock(f"environment-{home.name}"):
+        if not ready.exists() or ready.read_bytes() != lock:
+            assert shutil.which("npm"), f"{project.relative_to(ROOT)} needs packages from npm: install Node.js and npm"
+            home.mkdir(parents=True, exist_ok=True)
+            for name in ("package.json", "package-lock.json"):
+                shutil.copyfile(project / name, home / name)
+            command = ["npm", "ci", "--prefix", str(home), "--ignore-scripts", "--no-audit", "--no-fund"]
+            failure = _run(command) and _run(command)
+            assert not failure, f"the packages of {project.name} could not be installed: {failure[-2000:]}"
+            ready.write_bytes(lock)
+    return ready.parent
