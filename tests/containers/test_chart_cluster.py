@@ -266,6 +266,19 @@ def test_the_network_policy_lets_each_receiver_and_sentinel_be_reached() -> None
     assert added == {kind: ports for kind, (_, ports) in receivers.items()} | {"sentinel": {26379, 26380}}
 
 
+def test_a_witness_in_the_extra_configuration_turns_the_automatic_failover_on(tmp_path: Path) -> None:
+    extra = (
+        '[sites.dr]\nkafka = {"bootstrap.servers" = "far:39092"}\nredis = {url = "redis://far:26000/0"}\n'
+        '[failover]\nwitness = {url = "redis://witness:36000/0"}\n'
+    )
+    rows = documents(own=ADDRESSES | {"extraConfig": extra})["own"]
+    assert configuration(rows, "config", tmp_path).failover.is_on
+    assert egress(rows, "try") >= {39092, 26000, 36000}
+    for name in ("voter", "copier", "ingest"):
+        (container,) = pods_of(rows)[name]["spec"]["containers"]
+        assert {"name": "FINALITY_FOLLOW_ROLE", "value": "true"} in container["env"]
+
+
 def test_alerts_can_leave_wherever_the_configuration_is() -> None:
     found = documents(secret={"existingSecret": "own"}, config={"config": RECEIVER})
     assert egress(found["secret"], "try") == USUAL_PORTS

@@ -57,7 +57,8 @@ class Failures:
         with self._lock:
             was_open = self._open.pop((name, subject), None) is not None
         if was_open:
-            SERVICE_LOG.event("failure_resolved", f"the system alert {name} for {subject!r} has ended")
+            alert = f"{name} for {subject!r}" if subject else name
+            SERVICE_LOG.event("failure_resolved", f"the system alert {alert} has ended")
 
     def current(self) -> list[Failure]:
         """The open alerts, oldest first."""
