@@ -8,7 +8,7 @@ from msgspec.structs import asdict, replace
 
 from finality.api.documents import Job
 from finality.api.http.change_stream import Changes
-from finality.api.http.job_responses import job_of_change
+from finality.api.http.job_responses import details_of, job_of_change
 from finality.index.follow_log import history_id
 from finality.index.job_index import Subscriber
 from finality.index.redaction import hide_fields
@@ -43,6 +43,7 @@ def _without_text(job: Job) -> Job:
     fields = asdict(job)
     attempts = fields.pop("attempt_history")
     hidden = replace(job, **hide_fields(fields))
+    hidden.details = details_of(hidden.state, hidden.phase, hidden.error, hidden.unmet)
     if attempts:
         hidden.attempt_history = [replace(attempt, **hide_fields(asdict(attempt))) for attempt in attempts]
     return hidden

@@ -2,7 +2,7 @@
 
 Releases up to 1.3 counted a slot as missed while its punctual run, which was reported late, had no result. They
 joined all linked jobs into one run, and counted it at the time of the job that stood for it. A replaced job
-counted too once its key had been used again.
+counted too once its key had been used again. A run that never ended counted when Finality learned of that.
 
 Releases up to 1.2 also counted each ID of a run alone. They counted a failed rerun as a further miss if its job did not
 list it and had no gap in its reports. They left a job's first missed slots under the job's name.

@@ -15,6 +15,11 @@ HOUR = 3_600 * 10**9
 KIND = "tenant, source, contract, outcome, flags, phase"
 _OF_SERIES = "jobs indexed by jobs_by_series cross join kinds on kinds.id = kind"
 _LATEST = 2**63 - 1
+_KINDS_IN_STATE = {  # Every other state is that of a miss or of an overdue job.
+    "succeeded": f"(flags & {MISS}) = 0",
+    "cancelled": f"outcome != 'SATISFIED' and (flags & {MISS}) = 0",
+    "running": "outcome = ''",
+}
 
 
 class Kind(NamedTuple):
@@ -59,18 +64,26 @@ def kind_where(query: JobQuery) -> Where:
     if query.tenants is not None:
         conditions.append(f"tenant in ({placeholders(query.tenants)})")
         values += sorted(query.tenants)
-    if not (query.text or query.phrase or query.labels or query.parent):
+    if not (query.text or query.phrase or query.labels or query.parent or query.counted):
         conditions.append(f"contract != '{RERUNS}'")
     if query.owing is not None:
         conditions.append(f"flags in ({DUE}, {DUE | MISS})" if query.owing else f"(flags & {DUE}) = 0")
     if query.unmet:
         conditions.append("flags > 0")
+    if query.state:
+        conditions.append(_KINDS_IN_STATE.get(query.state, "flags > 0"))
     return Where(" and ".join(conditions), tuple(values))
 
 
 def is_of_kind(kinds: Where) -> Where:
     """Convert a condition on kinds to one on a job. It looks up only that job's kind, however many there are."""
     return Where(f"(select 1 from kinds where kinds.id = jobs.kind and {kinds.sql}) is not null", kinds.values)
+
+
+def is_countable_by_kind(query: JobQuery) -> bool:
+    """Whether `count_by_outcome` applies all filters of a query."""
+    is_narrower = query.text or query.series or query.ungrouped or query.labels or query.parent or query.state
+    return not is_narrower and query.ids is None and query.counted is None
 
 
 def count_by_outcome(base: Database, query: JobQuery) -> Counter[str]:

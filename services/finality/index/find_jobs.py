@@ -9,14 +9,15 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Collection, Sequence
-from itertools import islice
+from itertools import groupby, islice
 from typing import NamedTuple
 
+from finality.index.count_outcomes import counted_sql
 from finality.index.database import Candidates, Database, sql_list
 from finality.index.filter_groups import Where, is_of_kind, kind_where
 from finality.index.job_query import Cursor, JobQuery
 from finality.index.search_text import shares_texts, tag_of
-from finality.index.series_table import find_series_id
+from finality.index.series_table import STATUS_OF, find_series_id
 from finality.index.stored_aliases import aliases_in
 
 _LATEST = 2**63 - 1
@@ -59,6 +60,11 @@ _ORDERS = {
 
 def find_jobs(base: Database, query: JobQuery, limit: int, after: Cursor | None) -> list[Found]:
     """Return the newest jobs that match a query, starting after a cursor."""
+    each = [_find(base, one, limit, after) for one in query.alternatives()]
+    return [found for found, _ in islice(groupby(heapq.merge(*each, reverse=True)), limit)]
+
+
+def _find(base: Database, query: JobQuery, limit: int, after: Cursor | None) -> list[Found]:
     where = kind_where(query)
     order = _ORDERS[query.order]
     after = after or Cursor(_LATEST, 0)
@@ -67,15 +73,25 @@ def find_jobs(base: Database, query: JobQuery, limit: int, after: Cursor | None)
         return []
     conditions, values = _conditions(base, query)
     visible = f" and {outside_series(base, query.hidden)}" if query.hidden else ""
-    if kinds and not conditions and not query.series:
+    visible += _in_state(query)
+    chosen = _chosen_jobs(query)
+    if kinds and not (conditions or chosen or query.series):
         return _by_kind(base, order, kinds, visible, after, limit)
     some = Where(f"kind in ({sql_list(kinds)})", ()) if kinds else is_of_kind(where)
     search = _Search(base, order, f"{conditions}{visible} and {some.sql}", [*values, *some.values])
+    if chosen and not query.series:
+        return search.among("jobs", chosen.sql, chosen.values, after, limit)
     if query.series:
         numbers = base.execute("select id from series where name = ?", (query.series,)).fetchall()
         renamed = [place for place in aliases_in(base).former if place[1] == query.series]
         numbers = sorted({*numbers, *((find_series_id(base, *place),) for place in renamed)})
-        each = [search.among("jobs indexed by jobs_by_series", "series = ?", row, after, limit) for row in numbers]
+        choice, choice_values = chosen or Where("true", ())
+        each = [
+            search.among(
+                "jobs indexed by jobs_by_series", f"series = ? and {choice}", (*row, *choice_values), after, limit
+            )
+            for row in numbers
+        ]
         return list(islice(heapq.merge(*each, reverse=True), limit))
     if not conditions:
         return search.among(f"jobs indexed by {order.index_of_all}", "true", (), after, limit)
@@ -91,6 +107,26 @@ def outside_series(base: Database, series: Collection[tuple[str, str]]) -> str:
     """Return the SQL condition that a job belongs to none of these series, each given by its tenant and name."""
     numbers = sql_list(find_series_id(base, tenant, name) for tenant, name in series)
     return f"(jobs.series is null or jobs.series not in ({numbers}))"
+
+
+def _in_state(query: JobQuery) -> str:
+    """Return the SQL that requires a query's state, or "". The state is one of a few words, so it needs no value."""
+    if not query.state:
+        return ""
+    assert query.state in STATUS_OF
+    is_restated = f"jobs.id in ({sql_list(query.succeeded)})"
+    joint = "or" if query.state == "succeeded" else "and not"
+    return f" and (jobs.state = '{query.state}' {joint} {is_restated})"
+
+
+def _chosen_jobs(query: JobQuery) -> Where | None:
+    """Return the condition that limits a query to its `ids` and its counted runs, or None if it has neither."""
+    conditions = [] if query.ids is None else [f"jobs.id in ({sql_list(query.ids)})"]
+    values: tuple[object, ...] = ()
+    if query.counted is not None:
+        sql, values = counted_sql(query.counted)
+        conditions.append(f"jobs.id in ({sql})")
+    return Where(" and ".join(conditions), values) if conditions else None
 
 
 class _Search(NamedTuple):
@@ -119,7 +155,7 @@ class _Search(NamedTuple):
 def _few_kinds(base: Database, query: JobQuery, where: Where) -> list[int] | None:
     """Return the IDs of the rows in `kinds` (groups of similar jobs) that match, or None if there are too many."""
     is_filtered = query.tenant or query.source or query.contract or query.outcome or query.owing or query.unmet
-    if query.tenants is None and not is_filtered:
+    if query.tenants is None and not (is_filtered or query.state):
         return None
     rows = base.execute(f"select id from kinds where {where.sql} limit {_MAX_KINDS + 1}", where.values).fetchall()
     return [kind for (kind,) in rows] if len(rows) <= _MAX_KINDS else None

@@ -30,6 +30,14 @@ class Cursor(NamedTuple):
     row: int
 
 
+class CountedRuns(NamedTuple):
+    """The runs that an objective counts as met or as missed. `span` is in ns, and excludes its end."""
+
+    contract: tuple[str, str]  # the tenant and the name
+    span: tuple[int, int]
+    is_miss: bool
+
+
 class JobQuery(NamedTuple):
     """The filters of a job list. A job must match all of them. A filter that is "" or None is not applied.
 
@@ -45,6 +53,9 @@ class JobQuery(NamedTuple):
     - `unmet`: it is a miss or overdue.
     - `order`: by latest change, or by event time (`StoredRun.began`).
     - `hidden`: the tenant and name of each series whose runs are left out. Counts ignore it.
+    - `state`: as in `StoredRun.state`, except that the open jobs in `succeeded` have that state.
+    - `ids`: the rows of the only jobs that can match.
+    - `text_ids`, `text_labels`: these jobs, and those that have all of these labels, match the text too.
     """
 
     tenants: frozenset[str] | None = None
@@ -64,6 +75,23 @@ class JobQuery(NamedTuple):
     unmet: bool = False
     order: Literal["change", "time"] = "change"
     hidden: frozenset[tuple[str, str]] = frozenset()
+    state: str = ""
+    succeeded: frozenset[int] = frozenset()
+    counted: CountedRuns | None = None
+    ids: frozenset[int] | None = None
+    text_ids: frozenset[int] = frozenset()
+    text_labels: tuple[str, ...] = ()
+
+    def alternatives(self) -> list[JobQuery]:
+        """Return queries without `text_ids` and `text_labels` that together match the same jobs as this one."""
+        plain = self._replace(text_ids=frozenset(), text_labels=())
+        textless = plain._replace(text="", phrase="")
+        found = [plain]
+        if self.text_ids:
+            found.append(textless._replace(ids=self.text_ids if self.ids is None else self.text_ids & self.ids))
+        if self.text_labels:
+            found.append(textless._replace(labels=self.labels + self.text_labels))
+        return found
 
 
 def text_of(typed: str) -> str:

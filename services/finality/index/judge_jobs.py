@@ -15,14 +15,14 @@ from msgspec.structs import replace
 
 from finality.index.counting_rules import counts_as_release
 from finality.index.database import Database, sql_list
+from finality.index.deciding_entries import deciding_entries
 from finality.index.missed_slots import MissedSlots, jobs_in_silence, jobs_near, rolling_schedule, span_of
-from finality.index.period_time import inherited_period_time, period_time
+from finality.index.period_time import belated_expiry, inherited_period_time, period_time
 from finality.index.places import bounded_time
 from finality.index.recoveries import ChangedJob, Recoveries
-from finality.index.rows import kept_rows
 from finality.index.runs import StoredRun
 from finality.index.series_table import find_series_id
-from finality.index.timeline.adapter.executions import ContractOf, execution_of, is_plain, split_runs
+from finality.index.timeline.adapter.executions import ContractOf, execution_of, is_plain
 from finality.index.timeline.intervals import DerivedSlot, derive_slot
 from finality.index.timeline.records import Execution
 from finality.index.timeline.slots import late_run_of
@@ -174,7 +174,7 @@ class _Judging:
 
     def _runs_of(self, job: int) -> list[_StoredRun]:
         runs = []
-        for own in split_runs(kept_rows(self._base, job)):
+        for own in deciding_entries(self._base, job):
             row, run = own[-1]
             if not run.is_rerun:
                 series = find_series_id(self._base, run.origin[0], run.group) if run.group else 0
@@ -211,7 +211,7 @@ def _columns(one: _StoredRun, lead: int | None) -> tuple[Any, ...]:
     dated = run if success else one.first_miss or run
     owner = (run.origin[0], run.contract[0], one.series, run.member_key if one.series else "")
     retried_ns = 0 if success else inherited_period_time(run)
-    counted_ns = retried_ns or dated.ended or dated.late_since or missed or at
+    counted_ns = retried_ns or belated_expiry(dated) or dated.ended or dated.late_since or missed or at
     result = (category, run.state, at, run.took, outcome, counted_ns, missed)
     return one.job, one.number, *owner, *result, *span_of(one.execution), text, lead
 

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import NamedTuple
 
 from finality.index.database import Database, sql_list
+from finality.index.find_series import SeriesQuery, series_where
+from finality.index.places import place_of
 from finality.index.rows import Row, rows_by_id
 from finality.index.runs import RunState
 from finality.index.series_table import STATUS_OF, find_series_id
@@ -19,6 +22,14 @@ _PLAIN = (
 )
 _JUDGED = "from verdicts indexed by verdicts_by_series where series = ? and at >= ? and at < ? and category != ''"
 _SEVERITY = list(STATUS_OF)
+PROBLEMS = tuple(state for state, status in STATUS_OF.items() if status in ("failing", "late"))
+_IS_PROBLEM = f"state in ({', '.join(map(repr, PROBLEMS))})"
+_SKEW = 3_600 * 10**9  # The clock of a job may be this far ahead.
+# These are the plain jobs in a problem's state, such as a failure that a retry can still undo.
+_OPEN_PROBLEMS = (
+    "from kinds cross join jobs indexed by jobs_by_kind on kind = kinds.id "
+    f"where outcome = '' and flags > 0 and {_IS_PROBLEM} and {IS_PLAIN}"
+)
 
 
 class PeriodRun(NamedTuple):
@@ -40,11 +51,10 @@ class Stretch(NamedTuple):
 
 
 class PeriodRuns(NamedTuple):
-    """Either the single `runs` of a period, or its `stretches` with the number of `misses` by state."""
+    """Either the single `runs` of a period, or its `stretches`."""
 
     runs: list[PeriodRun]
     stretches: list[Stretch]
-    misses: dict[RunState, int]
 
 
 def period_runs(base: Database, tenant: str, name: str, since: int, until: int) -> PeriodRuns:
@@ -56,7 +66,48 @@ def period_runs(base: Database, tenant: str, name: str, since: int, until: int) 
     found += _newest(base, series, 0, since, _EARLIER)
     rows = rows_by_id(base, [job for job, *_ in found])
     runs = [PeriodRun(row, *run[1:]) for row, run in zip(rows, found, strict=True)]
-    return PeriodRuns(runs[::-1], [], {})
+    return PeriodRuns(runs[::-1], [])
+
+
+def problems_in(base: Database, query: SeriesQuery, since: int, until: int) -> dict[tuple[str, str], Counter[RunState]]:
+    """Count by state the runs that began in a period and went wrong, for each matching series that has any."""
+    names = _names(base, query)
+    where, values = series_where(query._replace(status=""))
+    judged = (
+        f"select series, state, count(*) from verdicts indexed by verdicts_by_series where series in "
+        f"(select id from series where {where}) and at >= ? and at < ? and category != '' and {_IS_PROBLEM}"
+    )
+    rows = base.execute(f"{judged} group by 1, 2", (*values, since, until)).fetchall()
+    sql = f"select series, state, count(*) {_OPEN_PROBLEMS} and at >= ? and at < ? group by 1, 2"
+    found: dict[tuple[str, str], Counter[RunState]] = {}
+    for series, state, count in [*rows, *base.execute(sql, (since, until))]:
+        if series in names:
+            found.setdefault(names[series], Counter())[state] += count
+    return found
+
+
+def problems_before(base: Database, query: SeriesQuery, since: int) -> list[tuple[tuple[str, str], PeriodRun]]:
+    """Return the runs from before a period that went wrong and may reach into it, each with its tenant and series."""
+    sql = (
+        "select distinct series from kinds cross join jobs indexed by jobs_by_kind on kind = kinds.id "
+        "where flags > 0 and place >= case when outcome = '' then 0 else ? end and at < ?"
+    )
+    changed = {series for (series,) in base.execute(sql, (place_of(max(0, since - _SKEW) // 10**6, 0), since))}
+    found = [
+        (name, run)
+        for series, name in _names(base, query).items()
+        if series in changed
+        for run in _newest(base, series, 0, since, _EARLIER)
+        if run[1] in PROBLEMS
+    ]
+    rows = rows_by_id(base, [run[0] for _, run in found])
+    return [(name, PeriodRun(row, *run[1:])) for row, (name, run) in zip(rows, found, strict=True)]
+
+
+def _names(base: Database, query: SeriesQuery) -> dict[int, tuple[str, str]]:
+    where, values = series_where(query._replace(status=""))
+    rows = base.execute(f"select id, tenant, name from series where {where}", values)
+    return {series: (tenant, name) for series, tenant, name in rows}
 
 
 def _newest(
@@ -75,12 +126,9 @@ def _summed_up(base: Database, series: int, since: int, until: int) -> PeriodRun
     for rows in base.execute_each(f"{_PLAIN} 1", [(series, start, min(start + width, until)) for start in starts]):
         candidates.append([(job, state) for job, state, _, _ in rows])
 
-    misses: dict[RunState, int] = {}
-    sql = f"select (at - {since}) / {width}, state, max(job), count(*) {_JUDGED} group by 1, 2"
-    for number, state, job, count in base.execute(sql, (series, since, until)):
+    sql = f"select (at - {since}) / {width}, state, max(job) {_JUDGED} group by 1, 2"
+    for number, state, job in base.execute(sql, (series, since, until)):
         candidates[number].append((job, state))
-        if STATUS_OF[state] in ("failing", "late"):
-            misses[state] = misses.get(state, 0) + count
 
     worst = {
         start: min(found, key=lambda run: _SEVERITY.index(run[1]))
@@ -90,4 +138,4 @@ def _summed_up(base: Database, series: int, since: int, until: int) -> PeriodRun
     sql = f"select id, key from jobs where id in ({sql_list(job for job, _ in worst.values())})"
     keys = dict(base.execute(sql).fetchall())
     stretches = [Stretch(keys[job], state, start, min(start + width, until)) for start, (job, state) in worst.items()]
-    return PeriodRuns([], stretches, misses)
+    return PeriodRuns([], stretches)

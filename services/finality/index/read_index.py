@@ -15,10 +15,10 @@ from typing import Concatenate, NamedTuple, Protocol
 from finality.core.errors import Retry
 from finality.core.results.success_rate import Achieved
 from finality.core.series_aliases import Aliases
-from finality.index.count_outcomes import Counted, count_since, find_misses
+from finality.index.count_outcomes import Counted, count_since, counted_entries, counted_rows, find_misses
 from finality.index.database import Database, IndexDamaged
-from finality.index.filter_groups import count_by_contract, count_by_outcome
-from finality.index.find_jobs import find_jobs
+from finality.index.filter_groups import count_by_contract, count_by_outcome, is_countable_by_kind
+from finality.index.find_jobs import Found, find_jobs
 from finality.index.find_runs import RunQuery, find_runs
 from finality.index.find_series import (
     Period,
@@ -157,7 +157,7 @@ class IndexReader:
         """Return a page of jobs, newest first, and the cursor of the next page, or None if this is the last."""
         with self._asking() as base:
             found = find_jobs(base, query, limit + 1, after)
-            rows = rows_by_id(base, [row.id for row in found[:limit]])
+            rows = _listed(base, query, found[:limit])
         return rows, Cursor(found[limit - 1].place, found[limit - 1].id) if len(found) > limit else None
 
     def every(self, query: JobQuery, most_s: float, each: int = 500) -> Iterator[list[Row]]:
@@ -167,10 +167,25 @@ class IndexReader:
             while True:
                 found = find_jobs(base, query, each, after)
                 if found:
-                    yield rows_by_id(base, [row.id for row in found])
+                    yield _listed(base, query, found)
                 if len(found) < each:
                     return
                 after = Cursor(found[-1].place, found[-1].id)
+
+    def total(self, query: JobQuery, limit: int, most_s: float) -> tuple[int, bool]:
+        """Return the number of rows that `every` would yield, and whether it is exact. A search stops at `limit`."""
+        with self._asking(most_s) as base:
+            if is_countable_by_kind(query):
+                return count_by_outcome(base, query).total(), True
+            found = find_jobs(base, query, limit + 1, None)
+            ids = self._countable(base, query, [row.id for row in found])
+            entries = counted_entries(base, query.counted, ids) if query.counted else {}
+        total = len(ids) + sum(len(numbers) - 1 for numbers in entries.values())
+        return (total, True) if len(found) <= limit else (min(total, limit), False)
+
+    def _countable(self, base: Database, query: JobQuery, ids: list[int]) -> list[int]:
+        """Return those of the matching jobs that a caller may know to match."""
+        return ids
 
     def runs(self, query: RunQuery) -> list[Row]:
         """Runs of a series or a contract in the order of their event times."""
@@ -341,6 +356,11 @@ class IndexReader:
             held = self._free.get_nowait()
             if held is not None:
                 held.base.close()
+
+
+def _listed(base: Database, query: JobQuery, found: Sequence[Found]) -> list[Row]:
+    rows = rows_by_id(base, [row.id for row in found])
+    return counted_rows(base, query.counted, rows) if query.counted else rows
 
 
 def _series(base: Database, rows: Sequence[SeriesRow]) -> list[SeriesRuns]:

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from finality.index.database import Database
 from finality.index.job_query import Cursor, JobQuery
 from finality.index.read_index import IndexReader, Row
+from finality.index.rows import rows_by_key
 from finality.index.search_text import searchable
 
 
@@ -41,14 +43,24 @@ class RedactingReader(IndexReader):
             if visible := self._visible(rows, query):
                 yield visible
 
+    def _countable(self, base: Database, query: JobQuery, ids: list[int]) -> list[int]:
+        """Leave out the jobs that match only through their hidden text, because a total would confirm a guess too."""
+        redacted = list(filter(None, rows_by_key(base, self.redacted()))) if query.phrase or query.labels else []
+        hidden = {row.id for row in redacted} - {row.id for row in self._visible(redacted, query)}
+        return [job for job in ids if job not in hidden]
+
     def _visible(self, rows: list[Row], query: JobQuery) -> list[Row]:
         """Remove the jobs that match only through their hidden text."""
         hidden = self.redacted() if query.phrase or query.labels else ()
-        return [row for row in rows if not hidden or row.run.job not in hidden or _matches(row, query)]
+        queries = query.alternatives()
+        return [
+            row for row in rows if not hidden or row.run.job not in hidden or any(_matches(row, one) for one in queries)
+        ]
 
 
 def _matches(row: Row, query: JobQuery) -> bool:
     run = row.run
     in_key = bool(query.text) and searchable(query.text) in searchable(run.job)
     labels = {f"{name}={value}" for name, value in run.all_labels.items()}
-    return (in_key or query.phrase in run.search_text) and labels.issuperset(query.labels)
+    is_chosen = query.ids is None or row.id in query.ids
+    return is_chosen and (in_key or query.phrase in run.search_text) and labels.issuperset(query.labels)

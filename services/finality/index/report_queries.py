@@ -169,6 +169,17 @@ class PeriodJobs:
         found = self._base.execute(sql, (*contract, *self.span)).fetchall()
         return {job: slot for job, text in found if (slot := decode_verdict(text).moved_slot)}
 
+    def belated(self, contract: Place) -> list[int]:
+        """Return the IDs of the jobs that may count in the period despite later entries; see `report_time`."""
+        sql = (
+            "select job from verdicts indexed by verdicts_by_contract cross join jobs on jobs.id = job "
+            "where tenant = ? and contract = ? and verdicts.counted >= ? and verdicts.at < ? "
+            "and (irregular = 1 or (outcome = 'EXPIRED' and jobs.counted >= ?))"
+        )
+        if self.has_earlier_rules or contract[1] == BUILT_IN:
+            return []
+        return [job for (job,) in self._base.execute(sql, (*contract, *self.span, self.span[1]))]
+
     def placeholders(self, contract: Place, span: Span) -> Iterator[JobEntries]:
         """Yield the placeholder jobs of the missed slots in a span."""
         is_placeholder = "(key glob '*/*/expected/*/*' or key glob '*/*/*/*/expected:*')"

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from functools import lru_cache
 from hashlib import blake2b
 
 from finality.index.database import Database
 
 SHARED_TEXTS = "shared texts"
+_BEFORE_LABEL = re.compile(r",(?=\s*[^\s=,]+\s*=)")
 
 
 def shares_texts(base: Database) -> bool:
@@ -19,6 +21,13 @@ def searchable(text: str) -> str:
     """Normalize text for searching: remove its case, and the characters that SQLite cannot search for."""
     text = text.casefold().replace("\0", " ")
     return text if text.isascii() else text.encode(errors="replace").decode()
+
+
+def labels_in(text: str) -> tuple[str, ...]:
+    """Read a search text such as `team = data, host=n2` as labels, or return () if it is not a list of labels."""
+    pairs = [part.partition("=") for part in _BEFORE_LABEL.split(text)]
+    is_list = all(equals and len(name.split()) == 1 for name, equals, _ in pairs)
+    return tuple(f"{name.strip()}={value.strip()}" for name, _, value in pairs) if is_list else ()
 
 
 @lru_cache(8_192)

@@ -6,7 +6,9 @@ from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from finality.index.database import Database
+from finality.index.filter_groups import kind_where
 from finality.index.find_series import SeriesQuery, series_where
+from finality.index.job_query import OPEN, JobQuery
 from finality.index.rows import Row, rows_by_id
 from finality.index.runs import RunState
 from finality.index.search_text import tag_of
@@ -41,6 +43,14 @@ def series_heads(base: Database, query: SeriesQuery, with_tags: bool = False) ->
 def running_rows(base: Database) -> list[Row]:
     """The run that gives each running series its status."""
     return rows_by_id(base, [job for (job,) in base.execute("select latest from series where state = 'running'")])
+
+
+def settling_rows(base: Database, query: JobQuery) -> list[Row]:
+    """The open jobs that have reported success, among those of a query's tenants, source and contract."""
+    kinds = kind_where(JobQuery(query.tenants, query.tenant, query.source, query.contract, OPEN, text=query.text))
+    sql = "select jobs.id from kinds cross join jobs indexed by jobs_by_kind on kind = kinds.id"
+    found = base.execute(f"{sql} where phase = 'SUCCEEDED' and {kinds.sql}", kinds.values)
+    return rows_by_id(base, [job for (job,) in found])
 
 
 def series_names(base: Database, limit: int) -> dict[str, list[str] | None]:

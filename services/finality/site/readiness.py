@@ -35,6 +35,15 @@ def active_verdict(document: Mapping[str, Any]) -> Verdict:
     return Verdict(f"{name} is active")
 
 
+def why_nothing_is_certified(documents: Sequence[Mapping[str, Any]]) -> str:
+    """Return the state of the active site if that keeps it from certifying outcomes, or else ""."""
+    for document in documents:
+        is_working = document["role"] != "active" or _is_denied(document)
+        if not is_working and (document["unreachable"] or (document["quorum"] and _missing_quorum(document))):
+            return active_verdict(document).text
+    return ""
+
+
 def standby_verdict(
     document: Mapping[str, Any], lags: Sequence[Mapping[str, Any]] | None, is_mirrored: bool = False
 ) -> Verdict:

@@ -270,6 +270,7 @@ def _by_path(jobs: list[Job], **other: Any) -> Mapping[str, Any]:
         "/actions": [],
         "/approvals": [],
         "/at-risk": [],
+        "/delay": {"reason": ""},
         "/interventions": [],
         "/nodes": [],
         "/objectives": [],

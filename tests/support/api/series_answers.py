@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from finality.api.documents import Job, JobPage, Limit, Series, SeriesDay, SeriesDetail, SeriesPage, SeriesRun
+from finality.api.http.job_responses import details_of
 from finality.core.job_key import parse_job_key
 from finality.index.runs import StoredRun
 from finality.index.series_table import STATUS_OF, STATUSES
@@ -43,7 +44,8 @@ def job(key: str, outcome: str = "", unmet: Iterable[str] = (), **other: Any) ->
         "partition": 1,
         "index": 8,
     }
-    return Job(**made | other)
+    made |= other
+    return Job(**made, details=details_of(made["state"], made["phase"], made.get("error", ""), made.get("unmet", [])))
 
 
 def _series(runs: Sequence[Job]) -> Series:
@@ -53,6 +55,7 @@ def _series(runs: Sequence[Job]) -> Series:
         status=STATUS_OF[runs[0].state or "running"],
         note="",
         last_run=runs[0],
+        last_started=runs[0].time,
         success_rate=sum(run.state == "succeeded" for run in runs) / len(runs),
         typical_duration_s=runs[0].duration_s,
         next_expected=NIGHT.format(59),

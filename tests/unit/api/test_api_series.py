@@ -36,8 +36,9 @@ from support.command import faults_of
 Client = TestClient[Any]
 MESSAGE = '=HYPERLINK("x") Überlauf: <b>disk</b> full'
 DAILY = """{apiVersion: finality.dev/v1alpha1, kind: StatefulJob, metadata: {name: daily, tenant: acme},
-  spec: {selector: {job: report}, deadline: 6h, expect: {cron: "0 5 * * *"}}}"""
-LIMITS = {"runTime": "<= 1h30m", "metrics.rows": "> 10.5", "phase": "SUCCEEDED"}
+  spec: {selector: {job: report}, deadline: 6h, expect: {cron: "0 5 * * *"}, limits: {runTime: 1h30m},
+    targetState: {phase: SUCCEEDED, metrics: {rows: "> 10.5"}}}}"""
+EARLIER_LIMITS = {"runTime": "<= 1h", "metrics.rows": "> 5", "phase": "SUCCEEDED"}
 PAY = {"series": "billing", "labels": {"team": "pay", "env": "prod"}}
 RUNS = [  # The latest runs come first, as in an import, so the order of changes is not the order of events.
     run_entry("b9", 72, "VIOLATED", name="Billing export", message=MESSAGE, url="https://example.com/9", **PAY),
@@ -46,7 +47,7 @@ RUNS = [  # The latest runs come first, as in an import, so the order of changes
     run_entry("s1", 5, "VIOLATED", series="sync"),
     run_entry("s0", 0, "EXPIRED", series="sync", end=str(T0 + 29 * HOUR)),
     run_entry("r1", 5, series="report", contract=["daily", "v"]),
-    run_entry("r2", 29, "VIOLATED", name="x", reason="NEVER_BEGAN", contract=["daily", "v"], expected=LIMITS),
+    run_entry("r2", 29, "VIOLATED", name="x", reason="NEVER_BEGAN", contract=["daily", "v"], expected=EARLIER_LIMITS),
     run_entry("t1", 1, "", name="train", parent="acme/airflow/prod/run/b9"),
     run_entry("o1", 1, "", series="overdue", **{"class": "due"}),
     run_entry("u1", 1, "UNPROVEN", series="vague"),

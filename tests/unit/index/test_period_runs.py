@@ -2,7 +2,8 @@
 
 from contextlib import closing
 
-from finality.index.period_runs import MAX_SINGLE, STRETCHES, period_runs
+from finality.index.find_series import SeriesQuery
+from finality.index.period_runs import MAX_SINGLE, STRETCHES, period_runs, problems_in
 from finality.index.read_index import IndexReader
 from support.api.written_runs import HOUR, T0, index_runs, run_entry
 
@@ -29,7 +30,9 @@ def test_each_time_bucket_shows_its_worst_run(tmp_path):
     (found,) = runs_between(tmp_path, (0, 360))
     assert found.runs == []
     assert len(found.stretches) == STRETCHES
-    assert found.misses == {"failed": 2, "expired": 1}
+    with closing(IndexReader(tmp_path / "index")) as jobs:
+        problems = jobs.ask(problems_in, SeriesQuery(), T0, T0 + 360 * HOUR)
+    assert problems == {("acme", "load"): {"failed": 2, "expired": 1}}
     failed = [
         (one.key.rpartition("/")[2], (one.since - T0) // HOUR) for one in found.stretches if one.state != "succeeded"
     ]

@@ -15,3 +15,9 @@ class Health(msgspec.Struct, frozen=True):
     accepting: bool
     active: bool
     epoch: int
+
+
+class Delay(msgspec.Struct, kw_only=True):
+    """`reason` says why the active site certifies nothing. It is "" if the site works, or if its status is unknown."""
+
+    reason: str

@@ -55,12 +55,13 @@ class Job(msgspec.Struct, kw_only=True):
     - `max_duration_s`: the time from the start until the end was recorded, while a run that has ended has no
       `duration_s` yet. That normally comes with its outcome.
     - `advice`: what to send so that an UNPROVEN run can be judged.
-    - `excuse`: set if the run was excused, except in streams and exports.
+    - `excuse`: set if the run was excused, except in streams.
     - `error`: the line of `message` that describes the failure.
     - `unmet`: the values that missed, worded as in notifications.
     - `unmet_wording`: the first of these as a list of texts and times. It is absent if that has no time.
     - `attempt_history`: the latest ten attempts and the one that decides, oldest first. It is absent for a run with one
       attempt.
+    - `details`: why the run needs attention, in the one line that the dashboard's lists show, or "".
     """
 
     key: str
@@ -99,14 +100,21 @@ class Job(msgspec.Struct, kw_only=True):
     unmet: list[str] = []
     attempt_history: list[Attempt] | msgspec.UnsetType = msgspec.UNSET
     max_duration_s: float | None = None
+    details: str = ""
     unmet_wording: list[str | Moment] | msgspec.UnsetType = msgspec.UNSET
 
 
 class JobPage(msgspec.Struct, kw_only=True):
-    """A page of jobs, newest first. `next` is the cursor of the next page, or null on the last one."""
+    """A page of jobs, newest first. `next` is the cursor of the next page, or null on the last one.
+
+    `total` is the number of matching jobs on all pages, if it was requested and could be counted in time. It is only a
+    lower bound if `is_total_exact` is false.
+    """
 
     jobs: list[Job]
     next: str | None
+    total: int | msgspec.UnsetType = msgspec.UNSET
+    is_total_exact: bool | msgspec.UnsetType = msgspec.UNSET
 
 
 class Proof(msgspec.Struct, kw_only=True):
@@ -183,6 +191,7 @@ class ContractState(msgspec.Struct, kw_only=True):
     duration_s: float | None = None
     attempt_history: list[Attempt] | msgspec.UnsetType = msgspec.UNSET
     max_duration_s: float | None = None
+    details: str = ""
 
 
 class ActionRow(msgspec.Struct, kw_only=True):

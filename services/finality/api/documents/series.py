@@ -28,13 +28,14 @@ class Series(msgspec.Struct, kw_only=True):
     A series has one member for each combination of instance and values of the labels in `splitBy`.
 
     - `status`: the worst status among the members.
-    - `last_run`: the latest run by event time.
+    - `last_run`: the latest run by event time. It can be a missed slot.
+    - `last_started`: the `time` of the latest run that took place, or "" if none has.
     - `status_run`: the run that determines the status, or null if that is `last_run`.
     - `member`: that run's instance and labels, if the series has several members.
     - `note`: an explanation, if that run is unproven, cancelled or excused.
     - `runs`: the last 30 runs, newest first.
     - `success_rate`: the share of `runs` that succeeded, from 0 to 1. Cancelled runs, and running ones that are not
-      overdue, do not count.
+      overdue, do not count. With `provisional`, a failure counts even while a retry can still undo it.
     - `typical_duration_s`: the median duration of the successful runs, or of all runs if none succeeded.
     - `next_expected`: when the next run should start. `next_basis` shows whether the time comes from the contract's
       `expect` or is estimated from regular intervals. An estimate can be in the past, and never changes the status.
@@ -70,6 +71,7 @@ class Series(msgspec.Struct, kw_only=True):
     retired_members: list[SeriesBreak] = []
     renamed_from: list[str] = []
     renamed_to: str = ""
+    last_started: str = ""
 
 
 class SeriesMember(msgspec.Struct, kw_only=True):
@@ -156,7 +158,7 @@ class SeriesDetail(msgspec.Struct, kw_only=True):
     """A series with its daily history, limits and action requests.
 
     - `days`: twelve weeks of calendar days in the time zone `zone`.
-    - `limits`: the numeric requirements of the latest run's contract.
+    - `limits`: the numeric requirements of the series' contract as it is applied now.
     - `actions`: the action requests for the last 30 runs.
     - `members`: the 100 most urgent members (combinations of instance and `splitBy` labels).
     - `successor`: a new series that runs at the scheduled times that this one is missing, as after a rename.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import msgspec
@@ -105,12 +105,26 @@ def _described(run: StoredRun) -> dict[str, Any]:
     fields = {name: getattr(run, name) for name in names} | texts
     unmet = unmet_of(run)
     fields |= {"unmet": list(map(written, unmet)), "duration_s": seconds_of(_took(run))}
+    fields["details"] = details_of(run.state, run.phase, texts["error"], fields["unmet"])
     if unmet and has_time(unmet[0]):
         fields["unmet_wording"] = list(unmet[0])
     fields["max_duration_s"] = seconds_of(_max_took(run))
     if run.attempt_history:
         fields["attempt_history"] = list(map(_attempt, run.attempt_history))
     return fields
+
+
+def details_of(state: str, phase: str, error: str, unmet: Sequence[str]) -> str:
+    """Return why a run needs attention, in one line: its source's error, or else its first unmet requirement."""
+    if state == "missed":
+        return "The expected run never started."
+    if state in ("succeeded", "running"):
+        return ""
+    if error or state == "cancelled":
+        return error
+    if (state, phase) == ("failed", "FAILED"):
+        return "Reported a failure, without an error message."
+    return f"{unmet[0]}, and {len(unmet) - 1} more" if len(unmet) > 1 else "".join(unmet)
 
 
 def _attempt(entry: AttemptEntry) -> Attempt:

@@ -8,6 +8,8 @@
 | jobs per page; series per page | 1,000; 200 | 400 |
 | listed jobs of a dry run, listed dead letters | 1,000 | the rest is counted, or left out |
 | concurrent exports; duration of one | 4; 10 minutes | 429; the export is aborted |
+| jobs that a search counts; time to count them | 10,000; 2 s | the total is a lower bound; it is omitted |
+| missed runs whose `details` a search reads | 5,000 | only the newest are searched |
 | runs in a cause analysis; time to read them | 100,000; 20 s | only the newest are used; 503 |
 | concurrent operations; those of one tenant; body of one | 32; 8; 16 MB | 429; 429; 413 |
 | concurrent operations that load all jobs or dead letters | 2 | 429 |
@@ -36,7 +38,10 @@ PAGE = 50
 MAX_PAGE_SIZE = 1_000
 REHEARSED = 1_000
 MAX_SERIES_PAGE = 200
+SEARCHED_DETAILS = 5_000
 STREAMS = 1_000
+TOTAL = 10_000
+TOTAL_S = 2.0
 VERIFY_S = 600.0
 _EACH_SECOND = 500.0
 _AT_ONCE = 1_000.0

@@ -102,6 +102,7 @@ def series_of(row: SeriesRuns, overview: Overview) -> Series:
         member=worst.member.title if row.members > 1 else "",
         contract=contract.name if contract else "",
         last_run=latest,
+        last_started=time_of(real.began or None) if (real := overview.last_real_run(row)) else "",
         success_rate=sum(judged) / len(judged) if judged else None,
         typical_duration_s=seconds_of(median(durations)) if durations else None,
         next_expected=time_of(expected),
@@ -140,7 +141,7 @@ def member_of_row(member: MemberStatus, overview: Overview) -> SeriesMember:
 
 
 def limits_of(expected: Mapping[str, str], contract: Contract | None) -> list[Limit]:
-    """Return the numeric requirements that a chart can draw as a threshold. `expected` comes from a run's log entry."""
+    """Return the numeric requirements that a chart can draw as a threshold."""
     found = []
     for item, text in expected.items():
         with suppress(ValueError):  # A later release may write bounds that this one cannot read.

@@ -17,13 +17,12 @@ from finality.api.backend.server_backend import ServedBackend
 from finality.api.documents import Job
 from finality.api.http.auth_guard import authenticated_principal
 from finality.api.http.error_responses import may_answer
-from finality.api.http.job_responses import job_of
+from finality.api.http.job_search import JobFilters, JobSearch
 from finality.api.http.limits import EXPORT_S, EXPORTS
 from finality.api.http.tenant_concurrency_limit import SharedSlots
 from finality.api.routes.job import require_current
-from finality.api.routes.jobs import FILTERS, Filters, without_deleted
+from finality.api.routes.jobs import FILTERS, Filters
 from finality.formats.spreadsheet import csv_rows
-from finality.index.job_query import JobQuery
 
 _Request = Request[Any, Any, Any]
 _COLUMNS = tuple(name for name in Job.__struct_fields__ if name != "unmet_wording")
@@ -39,23 +38,29 @@ def export_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     free = SharedSlots(EXPORTS)
 
     def parts(
-        tenants: frozenset[str] | None, query: JobQuery, shape: Callable[[Iterable[Job]], bytes]
+        tenants: frozenset[str] | None, search: JobSearch, shape: Callable[[Iterable[Job]], bytes]
     ) -> Iterator[bytes]:
         try:
             yield b""
-            for rows in backend.runs.index.every(without_deleted(backend, query), EXPORT_S):
-                yield shape(map(job_of, rows))
+            for rows in backend.runs.index.every(search.query, EXPORT_S):
+                yield shape(map(search.document, rows))
         finally:
             free.release(tenants)
 
     def export(
-        request: _Request, query: JobQuery, shape: Callable[[Iterable[Job]], bytes], head: bytes, kind: str, name: str
+        request: _Request,
+        filters: JobFilters,
+        shape: Callable[[Iterable[Job]], bytes],
+        head: bytes,
+        kind: str,
+        name: str,
     ) -> Stream:
         tenants = authenticated_principal(request).tenants
         require_current(backend.runs.index.catching_up)  # A saved file would not show that it is incomplete.
+        search = JobSearch(backend, filters)
         if not free.acquire(tenants):
             raise TooManyRequestsException("too many exports are in progress; retry later", headers=_WAIT)
-        body = parts(tenants, query, shape)
+        body = parts(tenants, search, shape)
         next(body)  # Start the generator, so that closing or dropping it releases the slot.
         return Stream(
             chain((head,), body),
@@ -95,7 +100,8 @@ def _table(jobs: Iterable[Job]) -> bytes:
 
 
 def _cells(job: Job) -> Iterable[object]:
-    """Return the values of a job's columns. Its attempts are one JSON array."""
+    """Return the values of a job's columns. Its attempts and its excuse are JSON."""
     cells = {name: getattr(job, name) for name in _COLUMNS}
-    cells["attempt_history"] = msgspec.json.encode(job.attempt_history).decode() if job.attempt_history else ""
+    for name in ("attempt_history", "excuse"):
+        cells[name] = msgspec.json.encode(cells[name]).decode() if cells[name] else ""
     return cells.values()

@@ -13,8 +13,9 @@ from litestar.handlers import HTTPRouteHandler
 from finality.api.backend.server_backend import ServedBackend
 from finality.api.http.auth_guard import authenticated_principal
 from finality.api.http.error_responses import may_answer
+from finality.api.http.team_filter import of_team
 from finality.api.routes.jobs import InSeries, Word
-from finality.api.routes.series import Name
+from finality.api.routes.series import Labels, Name, Owner
 from finality.core.contracts.contract import Contract
 from finality.core.errors import DependencyError
 from finality.features.forecast.at_risk import Forecast
@@ -64,11 +65,14 @@ def forecast_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         return kept
 
     @get("/at-risk", summary="List jobs at risk", responses=may_answer(), sync_to_thread=True)
-    def at_risk(request: Ask, tenant: Word = "", series: InSeries = "") -> list[AtRisk]:
+    def at_risk(
+        request: Ask, tenant: Word = "", series: InSeries = "", *, owner: Owner = "", label: Labels = None
+    ) -> list[AtRisk]:
         """Lists the open jobs that are unlikely to meet their contract in time, those that are due first."""
         principal = authenticated_principal(request)
         seen = [risk for risk in every_risk() if principal.sees(risk.tenant)]
-        return [risk for risk in seen if tenant in ("", risk.tenant) and series in ("", risk.series)]
+        seen = [risk for risk in seen if tenant in ("", risk.tenant) and series in ("", risk.series)]
+        return of_team(backend, seen, lambda risk: (risk.tenant, risk.series), owner, label)
 
     @get(
         "/series/dependencies", summary="Get the dependencies of a series", responses=may_answer(), sync_to_thread=True

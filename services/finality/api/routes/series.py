@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from bisect import bisect_right
 from collections.abc import Sequence
 from datetime import datetime, timedelta
 from typing import Annotated, Any, Literal
@@ -26,12 +27,13 @@ from finality.api.routes.job import require_current
 from finality.api.routes.jobs import Provisional, Word
 from finality.core.contracts.descriptive_fields import MAX_OWNER
 from finality.features.series.documents import SharedSeries
-from finality.features.series.overview import Selection
+from finality.features.series.overview import Overview, Selection
 from finality.features.series.profile import parse_labels
 from finality.features.series.records import DELETIONS, series_id
 from finality.features.series.rename_detection import successor_of
 from finality.features.series_metrics.exposition import CONTENT_TYPE, exposition
 from finality.index.find_series import SeriesQuery, merged_jobs
+from finality.index.job_query import JobQuery
 from finality.index.parallel_hosts import stopped_hosts
 from finality.index.read_index import SeriesRuns
 
@@ -115,8 +117,8 @@ def series_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         return SeriesDetail(
             series=series,
             zone=place.key,
-            days=_days(backend, row, place, time.time_ns()),
-            limits=limits_of(latest.expected, overview.contracts.get((tenant, latest.contract[0]))),
+            days=_days(overview, row, place, time.time_ns()),
+            limits=limits_of(contract.expected if contract else latest.expected, contract),
             members=[member_of_row(member, overview) for member in overview.members(tenant, name, _MEMBERS)],
             successor=successor_of(overview.jobs, tenant, name),
             merged=backend.runs.index.ask(merged_jobs, tenant, name, _MERGED),
@@ -159,7 +161,7 @@ def _zone(name: str) -> ZoneInfo:
         return ZoneInfo("UTC")
 
 
-def _days(backend: ServedBackend, row: SeriesRuns, zone: ZoneInfo, now: int) -> list[SeriesDay]:
+def _days(overview: Overview, row: SeriesRuns, zone: ZoneInfo, now: int) -> list[SeriesDay]:
     """Return the series' calendar: run counts per day, for twelve weeks that start on a Monday and normally
     end today.
     """
@@ -168,7 +170,14 @@ def _days(backend: ServedBackend, row: SeriesRuns, zone: ZoneInfo, now: int) -> 
     first = last - timedelta(weeks=_WEEKS - 1, days=last.weekday())
     dates = [first + timedelta(days=number) for number in range((last - first).days + 2)]
     bounds = [int(datetime(day.year, day.month, day.day, tzinfo=zone).timestamp()) * 10**9 for day in dates]
+    periods = overview.jobs.periods(row.tenant, row.name, bounds)
+    for run in (found.run for found in overview.provisional_successes(JobQuery(tenant=row.tenant))):
+        if run.group == row.name and bounds[0] <= run.began < bounds[-1]:
+            counts = periods[bisect_right(bounds, run.began) - 1].runs
+            moved = min(1, counts.get("running", 0))
+            counts["running"] = counts.get("running", 0) - moved
+            counts["succeeded"] = counts.get("succeeded", 0) + moved
     return [
-        SeriesDay(date=day.isoformat(), runs={str(state): count for state, count in runs.items()}, job=worst)
-        for day, (runs, worst) in zip(dates, backend.runs.index.periods(row.tenant, row.name, bounds), strict=False)
+        SeriesDay(date=day.isoformat(), runs={str(state): count for state, count in runs.items() if count}, job=worst)
+        for day, (runs, worst) in zip(dates, periods, strict=False)
     ]

@@ -14,15 +14,17 @@ from litestar.params import Parameter
 from finality.api.backend.server_backend import ServedBackend
 from finality.api.caller_identity import Principal
 from finality.api.documents import BrokenContract, Job, Summary
+from finality.api.documents.health import Delay
 from finality.api.http.auth_guard import authenticated_principal
 from finality.api.http.error_responses import may_answer
 from finality.api.http.job_responses import job_with_excuse
+from finality.api.http.job_search import without_deleted
 from finality.api.http.site_responses import alerts_of, sites_for
-from finality.api.routes.jobs import without_deleted
 from finality.clock import rfc3339
 from finality.core.errors import DependencyError
 from finality.features.alerts.rejected_reports import last_rejection
 from finality.index.job_query import JobQuery
+from finality.site.readiness import why_nothing_is_certified
 
 _DAY_NS = 86_400 * 10**9
 _EACH = 5  # The number of jobs shown for each contract.
@@ -34,7 +36,7 @@ _WithBroken = Annotated[bool, Parameter(description="If false, the field `broken
 
 
 def summary_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """Return the route `/api/v1/summary`, which serves the dashboard's overview."""
+    """Return the routes `/api/v1/summary`, which serves the dashboard's overview, and `/api/v1/delay`."""
 
     @get("/summary", summary="Get a summary", responses=may_answer(), sync_to_thread=True)
     def summary(request: Request[Any, Any, Any], broken: _WithBroken = True) -> Summary:
@@ -43,10 +45,7 @@ def summary_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         own = without_deleted(backend, JobQuery(principal.tenants, order="time"))
         now = time.time_ns()
         owing, _ = backend.runs.index.page(own._replace(owing=True), _OWING)
-        try:
-            sites = backend.status.sites(timeout_s=_TIMEOUT_S)
-        except DependencyError:  # The servers are unreachable or slow, but the jobs can still be shown.
-            sites = []
+        sites = _sites(backend)
         newest = max([at for _, at in backend.runs.index.marks().values()], default=0)
         counts = backend.runs.index.counts(own)
         rejected_at = last_rejection(backend.notes.records, now)
@@ -65,7 +64,19 @@ def summary_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
             behind=max(0, now // 1_000_000 - newest) // 1000 if newest > 0 else None,
         )
 
-    return [summary]
+    @get("/delay", summary="Get why results are delayed", responses=may_answer(), sync_to_thread=True)
+    def delay() -> Delay:
+        """Returns why new reports get no results now, as far as the latest status of the sites shows it."""
+        return Delay(reason=why_nothing_is_certified(_sites(backend)))
+
+    return [summary, delay]
+
+
+def _sites(backend: ServedBackend) -> list[dict[str, Any]]:
+    try:
+        return backend.status.sites(timeout_s=_TIMEOUT_S)
+    except DependencyError:  # The servers are unreachable or slow, but the jobs can still be shown.
+        return []
 
 
 def _newest(row: BrokenContract) -> datetime:

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
-from typing import Annotated, Any
+from typing import Annotated, Any, Literal
 
 from litestar import Request, get
 from litestar.handlers import HTTPRouteHandler
@@ -21,6 +22,7 @@ from finality.clock import NS_PER_S
 from finality.core.errors import DependencyError, UsageError
 from finality.features.run_timeline.documents import RunDependencies, Timeline
 from finality.features.run_timeline.linked_runs import dependencies_of_run
+from finality.features.run_timeline.problems import problems_by_series
 from finality.features.run_timeline.rows import TimelineRows, period_of, time_text
 from finality.features.schedules.outage_history import outages_between
 from finality.features.series.overview import Selection
@@ -42,6 +44,12 @@ Until = Annotated[
     str | None,
     Parameter(description=f"Its end, by default now. A period has at most {_MAX_HOURS} hours.", schema_extra=MOMENT),
 ]
+Problems = Annotated[
+    Literal["", "first", "only"],
+    Parameter(
+        description="Lists the series by name, but those with a run that went wrong in the period first or only."
+    ),
+]
 
 
 def timeline_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
@@ -61,6 +69,7 @@ def timeline_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         retired: Retired = False,
         cursor: Offset = None,
         provisional: Provisional = False,
+        problems: Problems = "",
     ) -> Timeline:
         """Returns 50 series with their runs, slots and pauses in a period, and the outages of Finality itself."""
         now = backend.now_ns()
@@ -70,18 +79,27 @@ def timeline_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         offset = int(cursor or 0)
         overview = recent_overview(backend, provisional)
         catching_up = overview.jobs.catching_up
-        series, states, _ = overview.page(query, selection, _ROWS, offset)
-        total = sum(count for state, count in states.items() if status in ("", STATUS_OF[state]))
+        heads = [head for head in overview.heads(query, selection) if status in ("", STATUS_OF[head.state])]
+        found = problems_by_series(overview.jobs, query, span)
+        troubled = {head[:2]: found[head[:2]] for head in heads if head[:2] in found}
+        listed = [head[:2] for head in sorted(heads, key=lambda head: head.rank)]
+        if problems:
+            listed.sort(key=lambda place: (place not in troubled, place[1].casefold(), place))
+            listed = listed[: len(troubled)] if problems == "only" else listed
+        series = filter(None, (overview.find(*place) for place in listed[offset : offset + _ROWS]))
         rows = TimelineRows(overview, _contract_history(backend), span, now)
         return Timeline(
             since=time_text(span[0]),
             until=time_text(span[1]),
             now=time_text(now),
-            rows=list(map(rows.row, series)),
+            rows=[rows.row(one, troubled.get((one.tenant, one.name), Counter())) for one in series],
             outages=list(map(period_of, outages_between(backend.notes.records, *span, now))),
-            next=str(offset + _ROWS) if offset + _ROWS < total else None,
+            next=str(offset + _ROWS) if offset + _ROWS < len(listed) else None,
             owners=overview.owners(query),
             catching_up=catching_up,
+            total=len(heads),
+            with_problems=len(troubled),
+            problems={str(state): count for state, count in sum(troubled.values(), Counter()).items()},
         )
 
     @get(
@@ -90,10 +108,10 @@ def timeline_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         responses=may_answer(404),
         sync_to_thread=True,
     )
-    def job_dependencies(request: Ask, key: Key) -> RunDependencies:
+    def job_dependencies(request: Ask, key: Key, provisional: Provisional = False) -> RunDependencies:
         """Returns the upstream runs that a run requires, and up to 60 runs or series that require it."""
         _, row = visible_job(backend, authenticated_principal(request), key)
-        return dependencies_of_run(row.run, recent_overview(backend), backend.now_ns())
+        return dependencies_of_run(row.run, recent_overview(backend, provisional), backend.now_ns())
 
     return [timeline, job_dependencies]
 

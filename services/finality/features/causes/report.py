@@ -13,7 +13,7 @@ from heapq import nlargest, nsmallest
 from itertools import compress
 from math import log
 
-from finality.core.event import DELAYED, ORDER_LABEL
+from finality.clock import NS_PER_MS
 from finality.core.plurals import counted
 from finality.features.causes.documents import (
     Cause,
@@ -30,16 +30,15 @@ from finality.features.causes.miss_classification import Patterns
 from finality.features.causes.run_table import (
     LABEL,
     NO_TIME,
-    Miss,
     Observation,
     RunTable,
-    message_pattern,
     union,
     where,
 )
 from finality.features.causes.run_timestamps import THRESHOLD
 from finality.features.causes.sample import Sample
 from finality.features.causes.search import LEAST_MISSES, LEAST_SHARE, LEVEL, FoundCause, search
+from finality.features.causes.selection import is_dependant, observation_of, series_name
 from finality.features.causes.significance import change_point, tail_strength
 from finality.index.runs import StoredRun
 from finality.index.usage_labels import amount
@@ -51,8 +50,6 @@ _FOR_ONSET = 50_000  # runs of a cause
 _GENERIC = ("", "ERROR", "USER")  # These say only that the run failed.
 _FIELDS = ("message", "reason")
 _TWICE = 2 / 3
-# The actual values of an `after` requirement when the upstream run itself went wrong.
-_UPSTREAM_MISSED = ("FAILED", "VIOLATED", "EXPIRED", "UNPROVEN", "its scheduled run never started")
 _ROWS = 20  # of the heat map
 _COLUMNS = 36
 _STEPS_S = (1, 5, 15, 60, 300, 900, 1_800, 3_600, 2 * 3_600, 6 * 3_600, 12 * 3_600, 86_400, 7 * 86_400)
@@ -108,24 +105,17 @@ def _runs(
 ) -> Iterator[Observation]:
     """Yield the runs to compare. `names` gets the name of each series, by its text with the tenant."""
     for run in jobs:
-        if (run.outcome != "SATISFIED" and not run.miss) or run.is_rerun:
+        if (observation := observation_of(run)) is None:
             continue
-        is_miss = run.outcome != "SATISFIED"
-        if is_miss and _is_dependant(run):
+        is_miss = observation.miss is not None
+        if is_miss and is_dependant(run):
             left_out["dependants"] += 1
             continue
-        name = run.group or f"contract {run.contract[0]}"
-        series = f"{name} ({run.tenant})"
-        names[series] = name
-        miss = Miss(run.job, run.reason, message_pattern(run.message), not run.outcome) if is_miss else None
-        patterns.add(run, series, is_miss)
+        names[observation.series] = series_name(run)
+        patterns.add(run, observation.series, is_miss)
         if run.metrics:
-            write_errors.add(run, series)
-        labels = run.all_labels
-        ended = run.late_since or run.ended
-        if DELAYED in labels or ORDER_LABEL in labels:  # Finality's own labels follow from what happened to a run.
-            labels = {name: value for name, value in labels.items() if name not in (DELAYED, ORDER_LABEL)}
-        yield Observation(NO_TIME if ended is None else ended, series, labels, miss)
+            write_errors.add(run, observation.series)
+        yield observation
 
 
 def report_of_table(table: RunTable) -> CauseReport:
@@ -164,7 +154,8 @@ def _matching(table: RunTable, finding: FoundCause) -> tuple[dict[str, str], byt
     when = dict(finding.labels)
     masks = [table.with_label(name.removeprefix(LABEL), value) for name, value in finding.labels]
     if finding.window:
-        since, until = finding.window
+        since = finding.window[0] - finding.window[0] % NS_PER_MS  # The stated times must select the same runs.
+        until = finding.window[1] + -finding.window[1] % NS_PER_MS
         when |= {"since": iso_time(since), "until": iso_time(until)}
         masks.append(bytes([since <= time < until for time in table.ended]))
     return when, where(masks)
@@ -273,19 +264,6 @@ def _dominant_error(table: RunTable, rows: Sequence[int]) -> tuple[str, str] | N
         if tail_strength(count - _TWICE * both, both * _TWICE * (1 - _TWICE)) >= log(len(_FIELDS) / LEVEL):
             return field, value
     return None
-
-
-def _is_dependant(run: StoredRun) -> bool:
-    """Whether a run's upstream run missed, or the run did not start because of its upstream run or its parent.
-
-    The search for causes leaves such runs out.
-    """
-    upstream = [item for item in run.delta if item.startswith("after.")]
-    if run.phase == "SKIPPED":
-        return bool(upstream or run.parent)
-    if run.reason == "NEVER_BEGAN":
-        return any(run.delta[item] == "UNMET" for item in upstream)
-    return any(run.actual.get(item) in _UPSTREAM_MISSED for item in upstream)
 
 
 def _counts(values: Iterable[str | None], members: Callable[[str], tuple[str, ...]]) -> Counter[str]:

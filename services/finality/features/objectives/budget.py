@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from finality.calendar.compiled import schedule_of
 from finality.calendar.days_off import local_time
+from finality.clock import rfc3339
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.document import Expect, Objective
 from finality.core.contracts.quantity import format_duration, parse_duration
@@ -112,7 +113,15 @@ def status_of(jobs: IndexReader, contract: Contract, now: int, ignored: Sequence
         remaining=round(float(1 - whole.missed / budget), 4) if sum(whole) else None,
         burns=burns,
         expected=expected,
+        since=_exact_time(starts[0]),
+        until=_exact_time(now + 1),
     )
+
+
+def _exact_time(time_ns: int) -> str:
+    """Format a time to the nanosecond, so that a list of the window's runs has exactly those that were counted."""
+    seconds, fraction = divmod(max(0, time_ns), _SECOND)
+    return f"{rfc3339(seconds * _SECOND).removesuffix('Z')}.{fraction:09}Z"
 
 
 def _has_met_since_last_miss(jobs: IndexReader, contract: Contract, span: tuple[int, int]) -> bool:

@@ -18,7 +18,7 @@ from finality.features.objectives.documents import ExcusedRun
 from finality.features.objectives.objective_history import version_of
 from finality.features.objectives.report_inputs import ReportInputs
 from finality.index.job_query import OPEN
-from finality.index.period_time import inherited_period_time, period_time
+from finality.index.period_time import inherited_period_time, period_time, report_time
 from finality.index.read_index import Row
 from finality.index.report_queries import JobEntries, PeriodJobs, Place
 from finality.index.runs import StoredRun
@@ -107,7 +107,8 @@ class ContractRuns:
 
     def others(self) -> Iterator[CountedRun]:
         """Yield the runs that need individual accounting, such as misses, which `PeriodJobs.count_plain` leaves out."""
-        return self._counted(self._jobs.others(self._place, self._moved_slots))
+        further = [*self._moved_slots, *self._jobs.belated(self._place)]
+        return self._counted(self._jobs.others(self._place, further))
 
     def plain(self) -> Iterator[CountedRun]:
         """Yield the uneventful runs, which `PeriodJobs.count_plain` counts in bulk, newest first."""
@@ -149,6 +150,10 @@ class ContractRuns:
         runs = []
         for entries in split_runs(job.rows):
             execution = execution_of([run for _, run in entries], self._contract_of)
-            time = self._moved_slots.get(job.id) or inherited_period_time(entries[-1][1]) or period_time(entries[0][1])
+            time = self._moved_slots.get(job.id) or self._time_of(entries[0][1], entries[-1][1])
             runs.append(CountedRun(entries, time, judge(execution).category, execution))
         return runs
+
+    def _time_of(self, first: StoredRun, last: StoredRun) -> int:
+        is_as_stored = self._jobs.has_earlier_rules or self._place[1] == BUILT_IN
+        return inherited_period_time(last) or (period_time(first) if is_as_stored else report_time(first, last))

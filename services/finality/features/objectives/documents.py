@@ -31,6 +31,7 @@ class ObjectiveStatus(msgspec.Struct, kw_only=True):
     - `budget`: the error budget, which is the number of runs in the window that may miss.
     - `remaining`: the unused share of the budget, which is negative once the objective is missed.
     - `expected`: the number of scheduled runs in a whole window. The budget is sized for at least that many runs.
+    - `since`, `until`: the window in which `met` and `missed` were counted, without `until`.
     """
 
     tenant: str
@@ -44,6 +45,8 @@ class ObjectiveStatus(msgspec.Struct, kw_only=True):
     remaining: float | None
     burns: list[Burn]
     expected: int | None = None
+    since: str = ""
+    until: str = ""
 
 
 class ComplianceDay(msgspec.Struct, kw_only=True):
@@ -180,6 +183,17 @@ class Compliance(msgspec.Struct, kw_only=True):
     pauses: list[ReportedPause] = []
     unjudged_slots: list[UnjudgedSlot] = []
     notifications: NotifiedMisses = msgspec.field(default_factory=NotifiedMisses)
+
+
+class ExplainedCompliance(msgspec.Struct, kw_only=True):
+    """One contract's row of a report, with the sentence that says why its verdict is incomplete, or "".
+
+    `contract` is null if it had neither runs nor an objective. `made` is the time of the report.
+    """
+
+    contract: Compliance | None
+    verdict_note: str
+    made: str
 
 
 class UncoveredRuns(msgspec.Struct, kw_only=True):

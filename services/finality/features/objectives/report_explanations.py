@@ -8,15 +8,22 @@ from finality.core.plurals import counted
 from finality.features.objectives.documents import Compliance, ComplianceReport, NotifiedMisses
 
 
-def contract_notes(row: Compliance) -> Iterator[str]:
-    """Yield the sentences that explain a contract's verdict and figures."""
+def verdict_note(row: Compliance) -> str:
+    """Return the sentence that says why a verdict is incomplete, or "" for any other verdict."""
+    if row.verdict != "incomplete":
+        return ""
     is_budget_larger = (row.expected or 0) > row.met + row.missed + row.undecided
     is_short = row.attained is not None and row.target is not None and row.attained < row.target
-    if row.verdict == "incomplete" and is_budget_larger and is_short:
-        yield "The verdict is incomplete, because the runs so far fall short and do not cover the whole period."
-    elif row.verdict == "incomplete":
-        reason = counted(row.undecided, "undecided run") if row.undecided else "runs that retention has removed"
-        yield f"The verdict is incomplete, because {reason} could change it."
+    if is_budget_larger and is_short:
+        return "The verdict is incomplete, because the runs so far fall short and do not cover the whole period."
+    reason = counted(row.undecided, "undecided run") if row.undecided else "runs that retention has removed"
+    return f"The verdict is incomplete, because {reason} could change it."
+
+
+def contract_notes(row: Compliance) -> Iterator[str]:
+    """Yield the sentences that explain a contract's verdict and figures."""
+    if note := verdict_note(row):
+        yield note
     is_sized_by_schedule = (
         row.target is None or abs((row.budget or 0) - (1 - row.target / 100) * (row.expected or 0)) < 0.001
     )

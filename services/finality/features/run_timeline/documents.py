@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 import msgspec
 
 from finality.index.runs import RunState
 
+PeriodKind = Literal["outage", "paused", "retired", "deleted"]
+
 
 class TimelinePeriod(msgspec.Struct):
-    """An outage of Finality, or a pause of a series."""
+    """An outage of Finality, or a time in which a series was paused, retired or deleted."""
 
     since: str
     until: str
+    kind: PeriodKind = "outage"
 
 
 class TimelineRun(msgspec.Struct, kw_only=True):
@@ -49,10 +54,11 @@ class TimelineRow(msgspec.Struct, kw_only=True):
 
 
 class Timeline(msgspec.Struct, kw_only=True):
-    """One page of series with their runs in a period, in the order of the list of series.
+    """One page of series with their runs in a period, by default in the order of the list of series.
 
     `outages` are the periods in which Finality could not receive reports. `next`, `owners` and `catching_up` are as in
-    the list of series.
+    the list of series. On all pages together, there are `total` series, of which `with_problems` had a run that went
+    wrong. `problems` counts those runs by state.
     """
 
     since: str
@@ -63,6 +69,9 @@ class Timeline(msgspec.Struct, kw_only=True):
     next: str | None
     owners: list[str]
     catching_up: str
+    total: int = 0
+    with_problems: int = 0
+    problems: dict[str, int] = {}
 
 
 class LinkedRun(msgspec.Struct, kw_only=True):
@@ -73,6 +82,7 @@ class LinkedRun(msgspec.Struct, kw_only=True):
     - `finding`: what was found about the upstream run, or "".
     - `through`: the series between the two, if the link is indirect.
     - `uses_another_run`: the series requires this run's series, but none of its runs depends on this one.
+    - `is_held_up`: the run that it needs keeps it from succeeding, or did so.
     """
 
     series: str
@@ -82,6 +92,7 @@ class LinkedRun(msgspec.Struct, kw_only=True):
     finding: str = ""
     through: str = ""
     uses_another_run: bool = False
+    is_held_up: bool = False
 
 
 class RunDependencies(msgspec.Struct, kw_only=True):

@@ -15,6 +15,8 @@ from finality.features.forecast.dependencies import contracts_by_series
 from finality.features.run_timeline.documents import LinkedRun, RunDependencies
 from finality.features.series.overview import Overview
 from finality.index.indexed_runs import IndexedRuns
+from finality.index.member_table import MAX_MEMBERS
+from finality.index.period_runs import PROBLEMS
 from finality.index.runs import LATEST, StoredRun
 from finality.index.series_members import is_placeholder_key
 
@@ -36,6 +38,7 @@ class _Links:
         self._jobs = overview.jobs
         self._history = IndexedRuns(overview.jobs)
         self._now = now
+        self._state_of = overview.state_of
         own = [contract for contract in overview.contracts.values() if contract.tenant == tenant]
         has_terms = any(contract.terms for contract in own)
         self._current_name = overview.registry.aliases.current
@@ -57,6 +60,7 @@ class _Links:
         """List what needs a run, and follow each link on that it does not satisfy, nearest first."""
         found: list[LinkedRun] = []
         visited = {run.group}
+        has_succeeded = self._state_of(run, run.state) == "succeeded"
         waiting: list[tuple[str, StoredRun | None]] = [(run.group, run)]
         for series, earlier in waiting:
             for name, contract, item, term in self._dependants(series):
@@ -67,8 +71,10 @@ class _Links:
                     found.append(LinkedRun(series=name, uses_another_run=True))
                 for later, finding in needing:
                     visited.add(name)
-                    found.append(_link(name, later, finding, "" if earlier is run else series))
-                    if finding.verdict != "MET" and (later is not None or run.state != "succeeded"):
+                    link = _link(name, later, finding, "" if earlier is run else series)
+                    link.is_held_up = link.is_met is False or (link.is_met is None and not has_succeeded)
+                    found.append(link)
+                    if finding.verdict != "MET" and (later is not None or not has_succeeded):
                         waiting.append((name, later))
         return found[:_MAX_LINKS]
 
@@ -92,8 +98,13 @@ class _Links:
         if found := [(run, finding) for run, finding in findings if finding.job == earlier.job]:
             return list(found)
         upcoming = StoredRun(job=f"{earlier.job}~next", start=str(max(self._now, earlier.began)), time=str(self._now))
-        is_next = self._finding(upcoming, contract, item, term).job == earlier.job
-        return [(None, _UNDECIDED)] if is_next else []
+        needed = self._finding(upcoming, contract, item, term).job
+        return [(None, _UNDECIDED)] if needed == earlier.job or (not needed and self._is_standing(earlier)) else []
+
+    def _is_standing(self, run: StoredRun) -> bool:
+        """Whether a run is why its series is failing or late, which holds up the dependants however old the run is."""
+        members = self._jobs.members(self._tenant, run.group, MAX_MEMBERS)
+        return any(member.state in PROBLEMS and member.row.run.job == run.job for member in members)
 
     def _finding(self, run: StoredRun, contract: Contract, item: str, term: After) -> Finding:
         """Return the certified finding, or else the present one. A queued run is judged as if it started now."""

@@ -11,14 +11,14 @@ from finality.core.contracts.contract import Contract
 from finality.core.event import ENDED
 from finality.features.forecast.at_risk import Forecast
 from finality.features.objectives.objective_history import compiled_version, version_of
-from finality.features.run_timeline.documents import TimelinePeriod, TimelineRow, TimelineRun
+from finality.features.run_timeline.documents import PeriodKind, TimelinePeriod, TimelineRow, TimelineRun
 from finality.features.schedules.validation_and_slots import fault_of, slots
 from finality.features.series.contract_pauses import paused_since
 from finality.features.series.overview import Overview
 from finality.features.series.repeating_pauses import windows_between
-from finality.index.period_runs import MAX_SINGLE, PeriodRun, period_runs
+from finality.index.period_runs import MAX_SINGLE, PROBLEMS, PeriodRun, period_runs
 from finality.index.read_index import SeriesRuns
-from finality.index.runs import LATEST, StoredRun
+from finality.index.runs import LATEST, RunState, StoredRun
 from finality.index.series_members import is_placeholder_key
 from finality.index.timeline.adapter.host_slots import HOST
 from finality.index.timeline.adapter.time_limits import missed_limit
@@ -32,9 +32,9 @@ def time_text(time: int | None) -> str:
     return rfc3339(time, "milliseconds") if time and 0 < time <= LATEST else ""
 
 
-def period_of(span: Span) -> TimelinePeriod:
+def period_of(span: Span, kind: PeriodKind = "outage") -> TimelinePeriod:
     """Return the document of a period."""
-    return TimelinePeriod(time_text(span[0]), time_text(span[1]))
+    return TimelinePeriod(time_text(span[0]), time_text(span[1]), kind)
 
 
 class TimelineRows:
@@ -47,17 +47,17 @@ class TimelineRows:
         self._forecast = Forecast(overview.jobs, now)
         self._forecast.use(overview.contracts.values())
 
-    def row(self, series: SeriesRuns) -> TimelineRow:
-        """Return the row of a series."""
+    def row(self, series: SeriesRuns, problems: Counter[RunState]) -> TimelineRow:
+        """Return the row of a series, given the number of its runs that went wrong in the period."""
         found = self._overview.jobs.ask(period_runs, series.tenant, series.name, self._since, self._until)
         runs = [run for one in found.runs if (run := self._single_run(series.tenant, one))]
-        counts = Counter(run.state for run in runs) + Counter(found.misses)
+        counts = Counter(run.state for run in runs if run.state not in PROBLEMS) + problems
         runs += [
             TimelineRun(key=one.key, state=one.state, start=time_text(one.since), end=time_text(one.until))
             for one in found.stretches
         ]
         pauses = list(self._pauses(series))
-        expected = list(islice(self._slots(series, pauses), MAX_SINGLE + 1))
+        expected = list(islice(self._slots(series, [span for span, _ in pauses]), MAX_SINGLE + 1))
         return TimelineRow(
             tenant=series.tenant,
             name=series.name,
@@ -65,14 +65,14 @@ class TimelineRows:
             is_summed_up=bool(found.stretches),
             counts={str(state): count for state, count in counts.items()},
             slots=list(map(time_text, expected)) if len(expected) <= MAX_SINGLE else [],
-            pauses=list(map(period_of, pauses)),
+            pauses=[period_of(*pause) for pause in pauses],
         )
 
     def _single_run(self, tenant: str, found: PeriodRun) -> TimelineRun | None:
         """Return a run's document, or None if the run was over before the period."""
         run = found.row.run
-        is_described = found.began >= min(run.appeared, run.slot_ns or LATEST)  # Otherwise its key was used again.
-        end = _end_of(found, run) if is_described else found.began + (found.took or 0)
+        is_described = _is_described(found, run)
+        end = end_of(found)
         if end is not None and end < self._since:
             return None
         return TimelineRun(
@@ -91,18 +91,19 @@ class TimelineRows:
             contract = version_of(self._history.changes.get((tenant, name), ()), version)
         return missed_limit(run) or (self._forecast.first_limit(run, contract) if contract else None)
 
-    def _pauses(self, series: SeriesRuns) -> Iterator[Span]:
-        """Yield the parts of the period in which the whole series is paused or retired."""
+    def _pauses(self, series: SeriesRuns) -> Iterator[tuple[Span, PeriodKind]]:
+        """Yield the parts of the period in which the whole series is paused, retired or deleted."""
         since_ms = self._since // NS_PER_MS
         until_ms = self._until // NS_PER_MS
         breaks = self._overview.registry.all_breaks(series.tenant, series.name)
         periods = [one for one in breaks.periods if one.since < until_ms and one.outlasts(since_ms)]
         periods += [window for pause in breaks.repeating for window in windows_between(pause, since_ms, until_ms)]
         for period in periods:
-            yield period.since * NS_PER_MS, (period.until or until_ms) * NS_PER_MS
+            span = (period.since * NS_PER_MS, (period.until or until_ms) * NS_PER_MS)
+            yield span, "deleted" if period.is_deleted else period.kind
         for (first, last), contract in self._contracts(series):
             if (start := paused_since(contract, last - 1)) is not None:
-                yield max(first, start), last
+                yield (max(first, start), last), "paused"
 
     def _contracts(self, series: SeriesRuns) -> Iterator[tuple[Span, Contract]]:
         """Yield each version of the series' contract with the part of the period in which it was applied."""
@@ -133,10 +134,16 @@ def _versions(changes: Sequence[ContractChange], current: Contract | None) -> It
             yield (change.at, end), contract
 
 
-def _end_of(found: PeriodRun, run: StoredRun) -> int | None:
+def _is_described(found: PeriodRun, run: StoredRun) -> bool:
+    """Whether a job's latest entry is about this run, and not about a later one that has used its key again."""
+    return found.began >= min(run.appeared, run.slot_ns or LATEST)
+
+
+def end_of(found: PeriodRun) -> int | None:
     """Return when a run stopped or timed out, or None while it is open."""
-    if found.took is not None:
-        return found.began + found.took
+    run = found.row.run
+    if found.took is not None or not _is_described(found, run):
+        return found.began + (found.took or 0)
     if found.state == "missed":
         return found.began
     if not run.outcome and run.phase not in ENDED:

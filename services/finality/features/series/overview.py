@@ -20,13 +20,21 @@ from finality.features.series.profile import Routing
 from finality.features.series.records import BREAKS, EXCUSES, SETTINGS, SHARES, Break, Settings
 from finality.features.series.rename_detection import successor_of
 from finality.features.series.settings_lookup import Registry, member_labels, profile_of
-from finality.index.find_series import SeriesQuery
+from finality.index.find_series import RecentRun, SeriesQuery
+from finality.index.job_query import JobQuery
 from finality.index.member_table import MAX_MEMBERS
-from finality.index.read_index import IndexReader, MemberStatus, SeriesRuns
+from finality.index.read_index import IndexReader, MemberStatus, Row, SeriesRuns
 from finality.index.runs import LATEST, RunState, StoredRun
 from finality.index.search_text import searchable, tag_of
 from finality.index.series_members import is_placeholder_key
-from finality.index.series_queries import SeriesHead, first_runs_after, latest_real_runs, running_rows, series_heads
+from finality.index.series_queries import (
+    SeriesHead,
+    first_runs_after,
+    latest_real_runs,
+    running_rows,
+    series_heads,
+    settling_rows,
+)
 from finality.index.series_table import STATUS_OF, rank_of_state
 
 _TROUBLED = frozenset(state for state, status in STATUS_OF.items() if status in ("failing", "late"))
@@ -96,9 +104,23 @@ class Overview:
             rows[0] = rows[0]._replace(worst=worst)
         return self._with_shown_states(rows[0]) if rows else None
 
+    def last_real_run(self, row: SeriesRuns) -> StoredRun | None:
+        """Return the latest run of a series that took place, or None if it has only missed slots."""
+        if not is_placeholder_key(row.runs[0].key):
+            return row.latest.run
+        keys = self.jobs.ask(latest_real_runs, row.tenant, row.name, LATEST, {}, 1)
+        return next((found.run for found in map(self.jobs.job, keys) if found), None)
+
     def state_of(self, run: StoredRun, state: RunState) -> RunState:
         """Return the state in which a run is shown, given the one that the job index has for it."""
         return "succeeded" if state == "running" and self._is_success and self._is_success(run) else state
+
+    def provisional_successes(self, query: JobQuery) -> list[Row]:
+        """Return the open jobs of a query's tenants, source and contract that are shown as succeeded."""
+        rows = self.jobs.ask(settling_rows, query) if self._is_success else []
+        return [
+            row for row in rows if (run := row.run).state == "running" and self.state_of(run, run.state) != "running"
+        ]
 
     def current_break(self, tenant: str, name: str, contract: Contract | None) -> _Break | None:
         """Return the kind and the document of the series' own pause or retirement, or else of its contract's pause."""
@@ -299,17 +321,18 @@ class Overview:
         return {(run.origin[0], run.group) for run in runs if self.state_of(run, "running") == "succeeded"}
 
     def _with_shown_states(self, series: SeriesRuns) -> SeriesRuns:
-        runs = []
-        for run in series.runs:
-            row = self.jobs.job(run.key) if self._is_success and run.state == "running" else None
-            runs.append(run._replace(state=self.state_of(row.run, run.state)) if row else run)
-        return series._replace(runs=runs)
+        return series._replace(runs=list(map(self._as_shown, series.runs))) if self._is_success else series
+
+    def _as_shown(self, run: RecentRun) -> RecentRun:
+        """Count a run that has no outcome yet by the state in which it is shown."""
+        is_undecided = run.state == "running" or (run.state in _TROUBLED and not run.is_miss)
+        row = self.jobs.job(run.key) if is_undecided else None
+        if row is None or (stored := row.run).outcome:
+            return run
+        return run._replace(state=self.state_of(stored, run.state), is_miss=run.state in _TROUBLED)
 
     def _labels(self, row: SeriesRuns) -> dict[str, str]:
-        if not is_placeholder_key(row.runs[0].key):
-            return row.latest.run.labels
-        keys = self.jobs.ask(latest_real_runs, row.tenant, row.name, LATEST, {}, 1)
-        return next(filter(None, map(self.jobs.job, keys)), row.latest).run.labels
+        return (self.last_real_run(row) or row.latest.run).labels
 
     def _is_selected(self, head: SeriesHead, selection: Selection) -> bool:
         if not (selection.owner or selection.labels):
