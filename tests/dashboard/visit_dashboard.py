@@ -11,6 +11,11 @@ import re
 import sys
 from collections.abc import Callable
 
+import visit_conflicts
+import visit_dead_ends
+import visit_every_page
+import visit_figures
+import visit_forms
 from dashboard_visitor import LOADED, PAGES, RANKING, SECONDS, SERIES, Principal
 from open_pages import SCREENS
 from playwright.sync_api import Browser, expect, sync_playwright
@@ -265,22 +270,19 @@ def filters(browser: Browser, base: str) -> list[str]:
     visitor.control(case="usual")
     page = visitor.page
     visitor.open("/jobs?tenant=acme")
-    page.get_by_label("Search by name, error message or ID").fill("شغل %1&x")
+    page.get_by_label("Search by name, details, label or ID").fill("شغل %1&x")
     page.get_by_label("Ended since").fill("2026-05-04T05:00")
-    page.get_by_label("Result", exact=True).select_option("VIOLATED")
+    page.get_by_label("Result", exact=True).select_option("failed")
     page.keyboard.press("Tab")
     with page.expect_request(lambda asked: "/api/v1/jobs?" in asked.url) as asked:
         page.get_by_role("button", name="Search").click()
-    wanted = "text=%D8%B4%D8%BA%D9%84+%251%26x&outcome=VIOLATED&tenant=acme&since=2026-05-04T03%3A00%3A00Z"
+    wanted = "text=%D8%B4%D8%BA%D9%84+%251%26x&result=failed&tenant=acme&since=2026-05-04T03%3A00%3A00Z"
     assert sorted(page.url.partition("?")[2].split("&")) == sorted(wanted.split("&")), page.url
-    assert asked.value.url.partition("?")[2] == page.url.partition("?")[2] + "&order=time&provisional=true", (
-        asked.value.url
-    )
+    search = page.url.partition("?")[2] + "&details=true&order=time&provisional=true"
+    assert asked.value.url.partition("?")[2] == f"{search}&total=true", asked.value.url
     page.wait_for_selector(LOADED)
     expect(page.get_by_label("Ended since")).to_have_value("2026-05-04T05:00")
-    expect(page.get_by_role("link", name="CSV")).to_have_attribute(
-        "href", f"/api/v1/jobs.csv?{page.url.partition('?')[2]}"
-    )
+    expect(page.get_by_role("link", name="CSV")).to_have_attribute("href", f"/api/v1/jobs.csv?{search}")
     return visitor.wrong
 
 
@@ -367,6 +369,11 @@ VISITS: dict[str, Callable[[Browser, str], list[str]]] = {
         *(agreement, story, wording),
         run_output,
         after_failover,
+        *visit_conflicts.VISITS,
+        *visit_dead_ends.VISITS,
+        *visit_forms.VISITS,
+        *visit_every_page.VISITS,
+        *visit_figures.VISITS,
     )
 }
 

@@ -22,7 +22,7 @@ def _read(visitor, width):
     look("incident")
     page.locator("#alerts").get_by_role("link", name="raw-orders").click()
     expect(page.locator("#notifications li")).to_contain_text(["Notified", "503"])
-    expect(page.locator("#waiting")).to_contain_text("30 more series are affected")
+    expect(page.locator("#waiting")).to_contain_text("30 more series are in the same alert")
     look("job")
     visitor.open("/jobs/default/canonical/prod/run/analytics-17")
     expect(page.locator("#alerts")).to_contain_text("raw-orders")

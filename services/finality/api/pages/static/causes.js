@@ -5,7 +5,7 @@ import { element, notice, section, table, users } from './shared/elements.js'
 import { heatMap } from './shared/heat_map.js'
 import { run } from './shared/run.js'
 import { hasSeveralTenants, tenantField } from './shared/tenants.js'
-import { count, minute, plural, time } from './shared/words.js'
+import { count, minute, plural, time, timeOfDay } from './shared/words.js'
 import { writeErrorMap } from './nodes/write_errors.js'
 
 const LABEL = 'labels.'
@@ -32,15 +32,8 @@ const here = (changes) => `/causes${query({ days, ...scope, by, ...changes })}`
 const rate = (share) => `${(100 * share).toFixed(share < 0.1 ? 1 : 0)}%`
 const runLinks = (keys) => keys.slice(0, 3).map((key, at) => [at ? ', ' : '', element('a', { href: pathOf(key) }, users(partsOf(key).id))])
 
-/** The list of the jobs that missed their contract, have these labels, and match the other filters. */
-const jobsPath = (labels, filters) => `/jobs${query({ unmet: true, ...scope, label: labels.map((label) => label.join('=')), ...filters })}`
-
-/** The job list has no filter for a reason, so such a cause has only its examples. */
-function pathOfCause({ when }, since) {
-  const labels = Object.entries(when).filter(([name]) => name.startsWith(LABEL)).map(([name, value]) => [name.slice(LABEL.length), value])
-  const text = when.message?.split(/#|\[time\]/).toSorted((one, other) => other.length - one.length)[0].trim()
-  return when.reason ? null : jobsPath(labels, { since: when.since ?? since, until: when.until, text })
-}
+/** The list of the problems that the analysis counts for a condition. */
+const jobsPath = (since, when) => `/jobs${query({ ...scope, since, cause: JSON.stringify(when) })}`
 
 const share = (part) => element('span', { class: 'share' },
   element('svg', { viewBox: '0 0 100 10', preserveAspectRatio: 'none', 'aria-hidden': 'true' },
@@ -58,14 +51,11 @@ function form() {
 const causeText = ({ text, when }) => users(when.since ? text.replace(/between \S+ and \S+$/, `between ${minute(when.since)} and ${minute(when.until)}`) : text)
 
 function ranked(report, since) {
-  const rows = report.causes.map((cause) => {
-    const href = pathOfCause(cause, since)
-    return [cause.text, [
-      [href ? element('a', { href }, causeText(cause)) : causeText(cause), element('span', { class: 'place' }, 'Examples: ', runLinks(cause.examples))],
-      share(cause.share), `${count(cause.missed)} of ${count(cause.jobs)}`, rate(cause.miss_rate), rate(cause.miss_rate_without),
-      `${count(Math.round(10 * cause.risk_ratio) / 10)}×`, time(cause.began),
-    ]]
-  })
+  const rows = report.causes.map((cause) => [cause.text, [
+    [element('a', { href: jobsPath(since, cause.when) }, causeText(cause)), element('span', { class: 'place' }, 'Examples: ', runLinks(cause.examples))],
+    share(cause.share), `${count(cause.missed)} of ${count(cause.jobs)}`, rate(cause.miss_rate), rate(cause.miss_rate_without),
+    `${count(Math.round(10 * cause.risk_ratio) / 10)}×`, time(cause.began),
+  ]])
   return section('causes', 'Ranked causes', table(
     `These are associations, not proof of cause. Problems that match no cause: ${count(report.unexplained)}.`,
     ['Cause', 'Share of problems', '#Problems', '#Rate with it', '#Rate without it', '#Times as likely', 'Began'], rows))
@@ -78,7 +68,7 @@ function map(report, since) {
     element('a', { href: `${here({ by: name })}#heat`, 'aria-current': name === heat.label ? 'true' : null }, users(name)))
   return section('heat', 'Problems by label and time', element('div', { class: 'card' },
     element('nav', { class: 'choices', 'aria-label': 'Label of the heat map' }, links),
-    heatMap(heat, (value, first, end) => jobsPath([[heat.label, value]], { since: first && !(Date.parse(first) < Date.parse(since)) ? first : since, until: end }))))
+    heatMap(heat, (value, first, end) => jobsPath(since, { [LABEL + heat.label]: value, since: first, until: end }))))
 }
 
 const patterns = (report) => section('patterns', 'Kinds of problem', table('Each problem belongs to one kind.', ['Kind', 'Share of problems', '#Problems', 'Evidence'],
@@ -111,15 +101,15 @@ function summaryOf({ jobs, missed, causes: [top], top_error: error, dependants }
 
 const withoutOnlyTenant = (one) => (hasSeveralTenants() ? one : { ...one, text: one.name })
 
-function draw({ report, since }) {
+function draw({ report, since, at }) {
   if (!report.jobs) {
     return element('div', { class: 'empty card' }, element('p', {}, element('strong', {}, report.summary)),
       days === 'all' ? null : element('p', {}, element('a', { href: here({ days: 'all' }) }, 'Analyse all runs')))
   }
   return [
     element('p', { class: 'card lead' }, users(summaryOf(report)),
-      element('span', { class: 'place' }, 'A problem is a run that failed, timed out, never started or has an unknown result.')),
-    report.truncated ? notice(`Only the newest ${plural(report.jobs, 'run')} were analysed`, 'Choose a shorter range, a contract or a series.') : null,
+      element('span', { class: 'place' }, 'A problem is a run that failed, timed out, never started or has an unknown result. Analysed at ', timeOfDay(new Date(at).toISOString()), '.')),
+    report.truncated ? notice(`Only the newest ${plural(report.jobs, 'run')} were analysed`, 'Their links also list older runs. Choose a shorter range, a contract or a series.') : null,
     element('div', { class: 'near' }, groups('errors', 'Most frequent errors', 'Error', report.errors), groups('by-series', 'Series with the most problems', 'Series', report.series.map(withoutOnlyTenant))),
     report.causes.length ? ranked(report, since) : null,
     report.missed ? [map(report, since), patterns(report)] : null,

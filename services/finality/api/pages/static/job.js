@@ -4,6 +4,7 @@ import { nextStepPart } from './job/next_step.js'
 import { notificationPart } from './job/notifications.js'
 import { proofPart } from './job/proof.js'
 import { requirementPart } from './job/requirements.js'
+import { noteRequest, rerunRequestPart, withActionResult } from './job/rerun_request.js'
 import { waitingPart } from './job/waiting.js'
 import { alertActions, alertList, isAbout, isOperator, silencesPath } from './shared/alerts.js'
 import { ask, askAll, keyIn, partsOf, pathOf, PROVISIONAL, query, Refused, seriesPath } from './shared/api.js'
@@ -23,11 +24,13 @@ import { children, timeline } from './shared/timeline.js'
 import { count, duration, seconds, time, wallTime } from './shared/words.js'
 
 const CHILDREN = 100
+const ENTRIES = 100 // A job in a crash loop has thousands.
+const VERIFY_TIMEOUT_MS = 11 * 60_000 // The server gives up after ten minutes.
 
 const key = keyIn(location.pathname)
 const path = pathOf(key)
 const { tenant, id } = partsOf(key)
-let checked = null // the result of Verify, or that it is running
+let checked = null // the result of Verify
 
 heading(id, 'Run')
 
@@ -70,24 +73,17 @@ function labels(state) {
     measured.map(([name, value]) => [element('dt', {}, users(name)), element('dd', {}, users(value))])))
 }
 
-async function verify() {
-  if (checked?.runs) return
-  checked = { runs: true }
-  page.redraw()
-  try {
-    checked = await ask(`${path}/verify`, { method: 'POST', timeoutMs: 0 })
-  } catch (error) {
-    if (!(error instanceof Refused)) throw error
-    checked = { refused: error }
-  }
+async function verify(_, showProgress) {
+  showProgress('Verifying this run’s partition of the log. This can take a few minutes…')
+  checked = await ask(`${path}/verify`, { method: 'POST', timeoutMs: VERIFY_TIMEOUT_MS })
   page.redraw()
 }
 
 /** The result and the four answers below it. The buttons of a run with a problem belong to its next step. */
-function story({ state, family, series, links, receipts, alerts, actions, session }) {
+function story({ state, history, orders, reruns, family, series, links, receipts, alerts, actions, session }) {
   const buttons = isProblem(state.state) ? [] : [rerunButton(key, actions), excuseButton(state, session)]
   return [
-    result(state, family.jobs ?? [], { summary: about(state, series), buttons }),
+    result(state, family.jobs ?? [], { summary: [about(state, series), rerunRequestPart(known(history), known(orders), reruns)], buttons }),
     element('div', { class: 'story' }, requirementPart(state), waitingPart(state, links, series, known(alerts)),
       notificationPart(state, receipts, known(alerts)), nextStepPart(state, series, links, actions, session)),
   ]
@@ -96,7 +92,8 @@ function story({ state, family, series, links, receipts, alerts, actions, sessio
 function draw(data) {
   const { state, history, orders, explained, family, alerts, silences, session, reruns, risks, interventions } = data
   const waiting = known(orders).filter(isWaiting)
-  const told = isProblem(state.state) ? alertList(known(alerts).filter((alert) => alert.cause !== 'NOT_JUDGED' && isAbout(alert, subject(state))), known(silences), session, { shownRun: key }) : null
+  const told = isProblem(state.state) ? alertList(known(alerts).filter((alert) => alert.cause !== 'NOT_JUDGED' && isAbout(alert, subject(state))), known(silences), session, { shownRun: key, series: state.group }) : null
+  const isCut = known(history).length === ENTRIES
   const output = outputPart(state)
   heading(state.display_name, ['Run', origin(state).length ? [hostOf(state) ? ' ' : ' · ', origin(state)] : null])
   return [
@@ -108,10 +105,11 @@ function draw(data) {
     state.attempt_history ? section('attempts', 'Attempts', attemptTable(state)) : null,
     known(reruns).length ? section('reruns', 'Reruns', rerunTable(reruns)) : null,
     section('history', 'History', history instanceof Refused ? notice('The full history is unavailable', history.detail) : null,
+      isCut ? element('p', { class: 'note' }, `Only the latest ${ENTRIES} log entries are shown. `, element('a', { href: `/api/v1${path}/history`, download: 'history.json' }, 'Download all entries')) : null,
       timeline(state, known(history), known(interventions)), family.jobs?.length ? children(family) : null),
     explained instanceof Refused ? null : [state.state === 'missed' ? null : explanation(explained), placements('Placement', explained.placements)],
     known(orders).length ? section('orders', 'Actions', actionList(orders.map((order) => ({ order })))) : null,
-    element('div', { class: 'folds card' }, folded(labels(state)), folded(proofPart(state, known(history), checked), 'Verify this result in the tamper-evident log')),
+    element('div', { class: 'folds card' }, folded(labels(state)), folded(proofPart(state, known(history), isCut, checked), 'Verify this result in the tamper-evident log')),
   ]
 }
 
@@ -119,20 +117,31 @@ const orRefused = (part) => ask(part).catch((error) => (error instanceof Refused
 const listIf = async (isNeeded, part) => (isNeeded ? known(await orRefused(part)) : [])
 
 async function load() {
-  const [state, history, orders, explained, receipts, family, alerts, session, interventions] = await askAll(...[`contract-state${query(PROVISIONAL)}`, 'history', 'orders', 'explanation', 'notifications'].map((part) => `${path}/${part}`),
+  const [state, history, orders, explained, receipts, family, alerts, session, interventions] = await askAll(...[`contract-state${query(PROVISIONAL)}`, `history${query({ limit: ENTRIES })}`, 'orders', 'explanation', 'notifications'].map((part) => `${path}/${part}`),
     `/jobs${query({ parent: key, order: 'time', limit: CHILDREN, ...PROVISIONAL })}`, '/job-alerts', '/session', `/interventions${query({ job: key })}`)
   if (state instanceof Refused) throw state
-  const [silences, reruns, allActions, risks, detail, links] = await Promise.all([
+  const [silences, reruns, actions, risks, detail, links] = await Promise.all([
     listIf(isProblem(state.state), silencesPath(subject(state))),
     listIf(state.reruns.length || known(orders).some((order) => order.requested_by), `${path}/reruns`),
-    listIf(state.final && isOperator(session) && !state.marks.includes('RERUN'), '/actions'),
+    listIf(state.final && isOperator(session) && !state.marks.includes('RERUN'), `/actions${query({ job: key })}`),
     listIf(!state.final, `/at-risk${query({ tenant, series: state.group })}`),
     state.group ? orRefused(`/series/detail${query({ tenant, name: state.group, ...PROVISIONAL })}`) : null,
-    orRefused(`${path}/dependencies`),
+    orRefused(`${path}/dependencies${query(PROVISIONAL)}`),
   ])
-  const actions = allActions.filter((action) => action.tenant === tenant)
-  return { state, history, orders, explained, family, alerts, silences, session, reruns, actions, risks, interventions, receipts, links, series: detail?.series }
+  return { state, history, orders, explained, family, alerts, silences, session, actions, risks, interventions, receipts, links, series: detail?.series,
+    reruns: reruns.map((rerun) => withActionResult(rerun, known(orders))) }
 }
 
 const reload = () => page.reload()
-const page = run({ load, draw, concerns: (job) => job.key === key || job.parent === key || job.marks?.includes('RERUN'), actions: { verify, ...alertActions(reload), ...rerunActions(reload), ...excuseActions(reload) } })
+function afterRequest() {
+  noteRequest()
+  page.redraw()
+  reload()
+}
+
+const page = run({
+  load,
+  draw,
+  concerns: (job) => job.key === key || job.parent === key || job.marks?.includes('RERUN'),
+  actions: { verify, ...alertActions(reload), ...rerunActions(reload), rerun: rerunActions(afterRequest).rerun, ...excuseActions(reload) },
+})

@@ -5,16 +5,16 @@ import { ask, askAll, contractPath, pathOf, PROVISIONAL, query, Refused, seriesP
 import { noOneTag } from './shared/audience.js'
 import { strip, trend } from './shared/charts.js'
 import { element, notice, section, table, users } from './shared/elements.js'
-import { filterForm, selectFilter, textFilter } from './shared/filters.js'
+import { askFiltered, filterForm, keepTeamInMenu, labelFilter, labelNotice, selectFilter, seriesFilters as filters, textFilter } from './shared/filters.js'
 import { cause, hostOf, jobTable } from './shared/job_rows.js'
+import { deletedLink, loadLeftovers, rejectedNotice } from './shared/leftovers.js'
 import { monitorActions, monitorSeveralOffer } from './shared/monitor.js'
 import { paceOf } from './shared/pace.js'
 import { approvalList, rerunActions } from './shared/reruns.js'
 import { prefixed } from './shared/prefix.js'
-import { hasProfile, mayCover, splitList } from './shared/profile.js'
+import { hasProfile, mayCover } from './shared/profile.js'
 import { riskPart } from './shared/risks.js'
 import { run } from './shared/run.js'
-import { restoreOffer, undoActions } from './shared/series_undo.js'
 import { badge, isProblem, legend, seriesBadge, STATUSES, statusRun } from './shared/states.js'
 import { hasSeveralTenants, tenantAfter } from './shared/tenants.js'
 import { count, due, duration, minute, none, percent, plural, relative, seconds } from './shared/words.js'
@@ -25,13 +25,10 @@ const INCIDENTS = matchMedia('(max-width: 60rem)').matches ? 2 : 4 // The first 
 const OTHERS = '/jobs?ungrouped=true&order=time&limit=5&provisional=true'
 
 const asked = new URLSearchParams(location.search)
-const filters = Object.fromEntries(['status', 'text', 'tenant', 'owner', 'label', 'retired'].map((name) => [name, asked.get(name) ?? '']))
 const cursor = asked.get('cursor') ?? ''
 const here = (changes) => `/${query({ ...filters, ...changes })}`
-const badLabel = splitList(filters.label).find((label) => label.indexOf('=') < 1)
-if (badLabel) filters.label = ''
-const isNarrowed = Boolean(filters.text || filters.tenant || filters.owner || filters.label || filters.retired)
-const alertsPath = `/alerts${query({ tenant: filters.tenant, owner: filters.owner, label: filters.label })}`
+const isNarrowed = () => Boolean(filters.text || filters.tenant || filters.owner || filters.label || filters.retired)
+const alertsPath = () => `/alerts${query({ tenant: filters.tenant, owner: filters.owner, label: filters.label })}`
 const total = (list) => Object.values(list.counts).reduce((sum, series) => sum + series, 0)
 const are = (number) => (number === 1 ? 'is' : 'are')
 const isRecent = (job) => !job.outcome || Date.now() - Date.parse(job.ended) < DAY
@@ -54,7 +51,7 @@ function headline(data) {
   const words = problems.map(([series, word], at) => `${count(series)}${at ? '' : ' series'} ${are(series)} ${word}`).join(', ')
   if (filters.retired) return ['cancelled', `${count(total(list))} series ${are(total(list))} retired`]
   if (words) return [failing ? 'failed' : late ? 'missed' : 'unproven', words]
-  if (isNarrowed) return ['cancelled', total(list) || list.awaited.length ? 'No matching series is failing' : 'No series matches']
+  if (isNarrowed()) return ['cancelled', total(list) || list.awaited.length ? 'No matching series is failing' : 'No series matches']
   if (others.some((job) => isProblem(job.state) && !job.excuse && isRecent(job))) return ['failed', 'Recent runs need attention']
   if (alerts.length) return ['overdue', `${plural(alerts.length, 'alert')} ${are(alerts.length)} open`]
   if (list.catching_up || data.trouble || health(data)[0] !== 'succeeded') return ['unproven', 'No known failures, but results may be delayed']
@@ -88,7 +85,7 @@ function toolbar({ list }) {
       filters.retired ? null : Object.entries(STATUSES).map(([status, word]) => choice(status, status === 'failing' && list.unproven ? 'Failing or unknown' : word, list.counts[status])),
       list.retired || filters.retired ? element('a', { href: here({ status: '', retired: true }), 'aria-current': filters.retired ? 'true' : null }, 'Retired ', element('span', {}, count(list.retired))) : null),
     filterForm('/', { status: filters.status, tenant: filters.tenant, retired: filters.retired }, textFilter('text', 'Find a series', filters.text),
-      selectFilter('owner', list.owners, filters.owner), textFilter('label', 'Label=value', filters.label, 'text')))
+      selectFilter('owner', list.owners, filters.owner), labelFilter()))
 }
 
 function nextRun({ next_expected: at, next_basis: basis, paused }) {
@@ -125,7 +122,7 @@ function seriesRow(series, alerts, showsTenant) {
     seriesBadge(series), strip(series.runs),
     series.success_rate === null ? none() : percent(series.success_rate),
     [trend(series.runs), element('span', {}, series.typical_duration_s === null ? none() : seconds(series.typical_duration_s))],
-    relative(series.last_run.time), nextRun(series),
+    series.last_started ? relative(series.last_started) : none('never'), nextRun(series),
   ], `${last.key} ${last.state}`]
 }
 
@@ -161,7 +158,7 @@ function incidentPart({ list, alerts, session }) {
   const incidents = alerts.filter((alert) => isIncident(alert) && !alert.recovered && isRelevant(alert, list)).sort(byImpact)
   if (!incidents.length || filters.text || filters.status || filters.retired || cursor) return null
   return section('incidents', plural(incidents.length, 'open incident'),
-    incidents.length > INCIDENTS ? element('a', { class: 'all', href: alertsPath }, `Show all ${count(incidents.length)}`) : null,
+    incidents.length > INCIDENTS ? element('a', { class: 'all', href: alertsPath() }, `Show all ${count(incidents.length)}`) : null,
     alertList(incidents.slice(0, INCIDENTS), [], session))
 }
 
@@ -169,7 +166,7 @@ function alertPart({ alerts, silences, session }) {
   const others = alerts.filter((alert) => (!isIncident(alert) || alert.recovered) && !alert.merged_into && alert.cause !== 'APPROVAL' && hasProfile(alert, filters)).sort(byImpact)
   if (!others.length && !silences.length) return null
   return section('alerts', 'Other alerts and silences', alertList(others.slice(0, ALERTS), silences.slice(0, ALERTS), session),
-    Math.max(others.length, silences.length) > ALERTS ? element('p', {}, element('a', { href: alertsPath }, 'Show all alerts and silences')) : null)
+    Math.max(others.length, silences.length) > ALERTS ? element('p', {}, element('a', { href: alertsPath() }, 'Show all alerts and silences')) : null)
 }
 
 const approvalPart = ({ approvals, session }) => (approvals.length
@@ -177,7 +174,7 @@ const approvalPart = ({ approvals, session }) => (approvals.length
   : null)
 
 function otherPart({ others, list }) {
-  if (!others.length || filters.status || isNarrowed) return null
+  if (!others.length || filters.status || isNarrowed()) return null
   const isBad = others.every((job) => isProblem(job.state) && isRecent(job))
   return section('others', total(list) ? 'Other runs' : 'Runs',
     element('p', { class: 'note' }, 'These runs were recorded without a name or a series, so they are listed by their key. ',
@@ -186,7 +183,7 @@ function otherPart({ others, list }) {
 }
 
 function sharedPart({ shared, session }) {
-  if (!shared.length || !session.tenants || isNarrowed || filters.status || cursor) return null
+  if (!shared.length || !session.tenants || isNarrowed() || filters.status || cursor) return null
   const state = { failing: 'failed', late: 'missed', running: 'running', ok: 'succeeded' }
   const words = { ...STATUSES, paused: 'Paused', retired: 'Retired' }
   return section('shared', 'Shared with you', table('Your series can run after these series of other tenants.', ['Series', 'Tenant', 'Status'], shared.map(({ tenant, name, status }) =>
@@ -213,35 +210,35 @@ const rejectionNotice = ({ report_rejected: at }) => (at
     `. Give each job a token with the role producer${hasSeveralTenants() ? ' for its tenant' : ''}.`])
   : null)
 
-/** The page of a series leads here after its deletion. */
-function deletionOffer({ list, session }) {
-  const series = { tenant: asked.get('of'), name: asked.get('deleted') }
-  const isBack = list.series.some(({ tenant, name }) => tenant === series.tenant && name === series.name)
-  return series.name && series.tenant && !isBack ? restoreOffer(series, session, [element('strong', {}, users(series.name)), ' was deleted.']) : null
-}
-
 function draw(data) {
   const { list, others, trouble } = data
-  const hasSeries = total(list) || list.retired || isNarrowed
-  const notices = [deletionOffer(data), healthNotice(data), rejectionNotice(data.summary), badLabel ? notice('The label filter was ignored', ['write ', users(badLabel), ' with its value, such as team=data.']) : null,
+  const hasSeries = total(list) || list.retired || isNarrowed()
+  const notices = [healthNotice(data), rejectionNotice(data.summary), rejectedNotice(data.leftovers), labelNotice(),
     list.catching_up ? notice('This list may be incomplete', list.catching_up) : null, trouble ? notice('Alerts are unavailable', trouble.detail) : null]
   if (!hasSeries && !others.length && !list.catching_up && !trouble) {
-    return [deletionOffer(data), healthNotice(data), rejectionNotice(data.summary), awaitedPart(data), welcome(data), sharedPart(data)]
+    return [healthNotice(data), rejectionNotice(data.summary), rejectedNotice(data.leftovers), awaitedPart(data), welcome(data), sharedPart(data), deletedLink(data.leftovers)]
   }
   // On a phone, this notice would push what is failing now off the first screen.
   const unheard = receiverNotice(data.summary)
   const hasAlerts = data.alerts.length > 0
-  return [head(data), notices, hasAlerts ? null : unheard, incidentPart(data), approvalPart(data), riskPart(data.risks), hasSeries ? [toolbar(data), seriesPart(data)] : null, hasAlerts ? unheard : null, awaitedPart(data), alertPart(data), sharedPart(data), otherPart(data)]
+  return [head(data), notices, hasAlerts ? null : unheard, incidentPart(data), approvalPart(data), riskPart(data.risks), hasSeries ? [toolbar(data), seriesPart(data)] : null, hasAlerts ? unheard : null, awaitedPart(data), alertPart(data), sharedPart(data), otherPart(data), deletedLink(data.leftovers)]
+}
+
+async function loadLists(wanted) {
+  const { tenant, owner, label } = wanted
+  const parts = await askAll(`/series${query({ ...wanted, cursor, ...PROVISIONAL })}`, `${OTHERS}&unmet=true`, '/summary?broken=false', '/job-alerts', '/silences', '/session',
+    `/approvals${query({ tenant, owner, label })}`, `/at-risk${query({ tenant, owner, label })}`, '/series/shared')
+  for (const part of parts.slice(0, 2)) if (part instanceof Refused) throw part
+  return parts
 }
 
 async function load() {
-  const [list, summary, alerts, silences, session, unmet, approvals, risks, shared] =
-    await askAll(`/series${query({ ...filters, label: splitList(filters.label), cursor, ...PROVISIONAL })}`, '/summary?broken=false', '/job-alerts', '/silences', '/session', `${OTHERS}&unmet=true`, '/approvals', `/at-risk${query({ tenant: filters.tenant })}`, '/series/shared')
-  for (const part of [list, unmet]) if (part instanceof Refused) throw part
+  const [list, unmet, summary, alerts, silences, session, approvals, risks, shared] = await askFiltered(loadLists)
   const recent = unmet.jobs.filter(isRecent)
   const others = recent.length ? recent : (await ask(OTHERS)).jobs
   const trouble = alerts instanceof Refused ? alerts : null
-  return { risks, shared, list, summary, session, others, trouble, approvals: approvals instanceof Refused ? [] : approvals, alerts: trouble ? [] : alerts, silences: silences instanceof Refused ? [] : silences.filter((one) => mayCover(one, filters)) }
+  return { leftovers: await loadLeftovers(session), risks, shared, list, summary, session, others, trouble, approvals: approvals instanceof Refused ? [] : approvals, alerts: trouble ? [] : alerts, silences: silences instanceof Refused ? [] : silences.filter((one) => mayCover(one, filters)) }
 }
 
-const page = run({ load, draw, actions: { ...alertActions(() => page.reload()), ...rerunActions(() => page.reload()), ...monitorActions(() => page.reload()), ...undoActions } })
+keepTeamInMenu()
+const page = run({ load, draw, actions: { ...alertActions(() => page.reload()), ...rerunActions(() => page.reload()), ...monitorActions(() => page.reload()) } })

@@ -18,7 +18,7 @@ import { dependencyPart, riskPart } from './shared/risks.js'
 import { run } from './shared/run.js'
 import { scheduleInWords, scheduleSentence } from './shared/schedule_words.js'
 import { audienceNotice, excuseActions, excuseButton, seriesActions, seriesButtons, settingsCard, stateNotice, successorNotice } from './shared/series_controls.js'
-import { restoreOffer, undoActions } from './shared/series_undo.js'
+import { followSeries, restoreOffer, undoActions } from './shared/series_undo.js'
 import { badge, isProblem, seriesBadge, statusRun } from './shared/states.js'
 import { tenantAfter } from './shared/tenants.js'
 import { forgetTerms, loadTerms } from './shared/terms.js'
@@ -40,10 +40,10 @@ heading(name, SUBTITLE)
 const note = (...parts) => element('span', { class: 'place' }, parts)
 
 function figures({ series }, terms) {
-  const { last_run: last, next_expected: next, runs } = series
+  const { last_started: last, next_expected: next, runs } = series
   const pace = paceOf(runs)
   return facts([
-    ['Status', seriesBadge(series), note(last.state === 'missed' ? 'Expected ' : 'Last run ', relative(last.time))],
+    ['Status', seriesBadge(series), note(last ? ['Last run ', relative(last)] : 'It has never run')],
     ['Success rate', series.success_rate === null ? 'No result yet' : percent(series.success_rate), element('span', { class: 'place' }, strip(runs))],
     ['Typical duration', series.typical_duration_s === null ? 'Unknown' : seconds(series.typical_duration_s), note(pace?.isSlower ? element('strong', { class: 'slower' }, pace.text) : pace?.text ?? 'Too few runs for a trend')],
     series.paused || series.retired ? ['Next run', 'None expected'] : ['Next run', next ? due(next) : 'Unknown', next ? note(`${minute(next)}${series.next_basis === 'estimate' ? ', estimated' : ''}`) : null],
@@ -62,7 +62,7 @@ function problemPart(data, places) {
   const { detail: { series }, alerts, silences, session } = data
   const last = statusRun(series)
   const listed = alerts instanceof Refused ? notice('Job alerts are unavailable', alerts.detail)
-    : alertList(ownAlerts(data), silences instanceof Refused ? [] : silences, session, { shownRun: last.key })
+    : alertList(ownAlerts(data), silences instanceof Refused ? [] : silences, session, { shownRun: last.key, series: name })
   const summary = element('p', { class: 'note' }, minute(last.time), places.placeOf(last) ? [' on ', users(places.placeOf(last))] : null)
   const buttons = [actionRow('this run', element('a', { class: 'button', href: pathOf(last.key) }, 'View this run'), excuseButton(last, session))]
   return element('div', { class: 'problem' },
@@ -70,12 +70,10 @@ function problemPart(data, places) {
     listed ? section('alerts', 'Alerts', listed) : null)
 }
 
-/** A series is silenced alone, unless it shares a contract, whose alerts usually cover all of its series. */
 function buttons(data) {
   const { detail: { series }, terms, session } = data
   const { contract } = statusRun(series)
-  const scope = { tenant, contract, series: contract === 'default' || terms?.is_editable ? name : '' }
-  return seriesButtons(series, session, editButton(series, terms, session), ownAlerts(data).length ? null : silenceButton(scope))
+  return seriesButtons(series, session, editButton(series, terms, session), ownAlerts(data).length ? null : silenceButton({ tenant, contract, series: name }))
 }
 
 /** Lists a missed slot and its late run as one run. If the slot is the one that counts, `late` has the run's key. */
@@ -142,6 +140,7 @@ async function load() {
   const [detail, runs, alerts, session, risks, graph] = await askAll(`/series/detail${query({ tenant, name, zone: zoneName(), ...PROVISIONAL })}`,
     runsPath(CHARTED), '/job-alerts', '/session',
     `/at-risk${query({ tenant, series: name })}`, `/series/dependencies${query({ tenant, name })}`)
+  await followSeries(tenant, name, detail)
   for (const part of [detail, runs]) if (part instanceof Refused) throw part
   const last = statusRun(detail.series)
   const childPaths = isProblem(last.state) ? [`/jobs${query({ parent: last.key, order: 'time', limit: CHILDREN })}`] : []

@@ -1,6 +1,6 @@
-// The health of Finality itself: system alerts, sites, replicas, failovers and rejected records.
+// The health of Finality itself: system alerts, sites, replicas and failovers.
 
-import { ask, askAll, Refused } from './shared/api.js'
+import { askAll, Refused } from './shared/api.js'
 import { element, facts, folded, heading, notice, section, table, users } from './shared/elements.js'
 import { run } from './shared/run.js'
 import { badge } from './shared/states.js'
@@ -8,8 +8,8 @@ import { count, plural, time } from './shared/words.js'
 
 const LIVES = { true: ['succeeded', 'Up'], false: ['failed', 'Down'], null: ['unproven', 'Unknown'] }
 const ROLES = {
-  active: 'is active: it processes events and certifies outcomes',
-  standby: 'is a standby: it replicates the active site and recomputes its results',
+  active: 'is the active one, whose task is to process events and to certify outcomes',
+  standby: 'is a standby, whose task is to replicate the active site and to recompute its results',
   archive: 'is a read-only archive from before a failover',
   unknown: 'is unreachable',
 }
@@ -77,30 +77,27 @@ const left = (row) => {
 const takeoverTable = (rows) => table('Newest first', ['Started', 'From', 'To', 'Type', 'Left at the old site'], rows.map((row) =>
   [`${row.epoch}`, [time(row.at), users(row.old || 'unknown'), users(row.new || 'unknown'), row.planned === null ? 'unknown' : row.planned ? 'planned' : 'forced', left(row)]]))
 
-function draw({ sites, alerts, takeovers, letters }) {
+function draw({ sites, alerts, takeovers }) {
   const rows = sites instanceof Refused ? [] : sites
   const unread = rows.filter((row) => row.role === 'unknown').map((row) => row.name)
+  const isUnknown = !rows.length || rows.some((row) => row.unreachable.length)
   const isAlone = rows.length === 1 && takeovers.length === 0
   const isWell = (row) => !row.unreachable.length && !row.problems.length && !row.debts.length && row.voters.every((voter) => voter.lives)
   const sitePart = (row) => (isAlone && isWell(row) ? element('div', { class: 'folds card' }, folded(site(row, true), 'Partitions and replicas')) : site(row, !unread.length))
   if (isAlone) heading('Finality’s own health', null)
   return [
-    rows[0]?.summary && !isAlone ? element('p', { id: 'summary', class: 'lead card' }, users(rows[0].summary)) : null,
-    section('alerts', 'System alerts', part(alerts, alertList, unread.length ? 'No open system alert is known.' : 'No system alert is open.'),
+    rows[0]?.summary && !(isAlone && isWell(rows[0])) ? element('p', { id: 'summary', class: 'lead card' }, users(rows[0].summary)) : null,
+    section('alerts', 'System alerts', part(alerts, alertList, isUnknown ? 'No open system alert is known.' : 'No system alert is open.'),
       unread.length ? element('p', {}, 'The alerts of ', users(unread.join(', ')), ' could not be read.') : null),
     part(sites, () => rows.map(sitePart), 'No site is configured.'),
     isAlone ? null : section('takeovers', 'Failovers', part(takeovers, takeoverTable, 'There has been no failover.')),
-    section('letters', 'Rejected records', letters === null ? element('p', {}, 'Only operators can see rejected records.') : part(letters, () => table(`The newest ${letters.length}`, ['Position', 'Source', 'Cause', 'Time'],
-        letters.map((row) => [row.place, [users(row.place), users(row.source), [element('code', {}, row.code), ' ', users(row.detail)], time(row.at)]])), 'No record has been rejected.')),
   ]
 }
 
 run({
   load: async () => {
-    const { role } = await ask('/session')
-    const [sites, alerts, takeovers, letters = null] =
-      await askAll('/sites', '/alerts', '/takeovers', ...(role === 'reader' ? [] : ['/dead-letters']))
-    return { sites, alerts, takeovers, letters }
+    const [sites, alerts, takeovers] = await askAll('/sites', '/alerts', '/takeovers')
+    return { sites, alerts, takeovers }
   },
   draw,
   concerns: () => false,

@@ -2,9 +2,8 @@
 
 import { ask, askAll, partsOf, pathOf, PROVISIONAL, query, Refused, seriesPath } from './shared/api.js'
 import { element, notice, users } from './shared/elements.js'
-import { filterForm, selectFilter, textFilter } from './shared/filters.js'
+import { askFiltered, filterForm, keepTeamInMenu, labelFilter, labelNotice, selectFilter, seriesFilters as filters, textFilter } from './shared/filters.js'
 import { prefixed } from './shared/prefix.js'
-import { splitList } from './shared/profile.js'
 import { run } from './shared/run.js'
 import { badge, isProblem, STATES, STATUSES, tallies, tally } from './shared/states.js'
 import { tenantAfter } from './shared/tenants.js'
@@ -19,13 +18,11 @@ const STEPS = { ArrowLeft: -1, ArrowRight: 1 }
 
 const asked = new URLSearchParams(location.search)
 const pick = (...names) => Object.fromEntries(names.map((name) => [name, asked.get(name) ?? '']))
-const filters = pick('status', 'text', 'tenant', 'owner', 'label', 'retired')
+const problems = asked.get('problems') === 'only' ? 'only' : ''
 const chosenPeriod = pick('day', 'since', 'hours')
 const first = periodOf(chosenPeriod, Date.now())
 const when = first.isLive ? { hours: chosenPeriod.hours } : fixed(first.since, first.hours) // A day would depend on the reader's zone.
 const cursor = asked.get('cursor') ?? ''
-const badLabel = splitList(filters.label).find((label) => label.indexOf('=') < 1)
-if (badLabel) filters.label = ''
 let selected = asked.get('run') ?? ''
 let selection = null // the selected run's key, state and dependencies
 let shown = null // the rows and the view that are drawn
@@ -33,20 +30,15 @@ let isTableOpen = false
 let hasScrolled = !selected
 let fittedHours = 0
 
-const here = (changes) => `/timeline${query({ ...filters, ...when, run: selected, ...changes })}`
-const problemsIn = (counts) => Object.fromEntries(Object.entries(counts).filter(([state]) => isProblem(state)))
-const hasProblems = (row) => Object.keys(problemsIn(row.counts)).length > 0
+const here = (changes) => `/timeline${query({ ...filters, problems, ...when, run: selected, ...changes })}`
 const rowKey = (row) => JSON.stringify([row.tenant, row.name])
 
 function headline(rows, timeline) {
-  const troubled = rows.filter(hasProblems)
-  const counts = {}
-  for (const [state, runs] of troubled.flatMap((row) => Object.entries(problemsIn(row.counts)))) counts[state] = (counts[state] ?? 0) + runs
-  const scope = timeline.next || cursor ? 'on this page' : 'in this period'
-  const worst = Object.keys(STATES).find((state) => counts[state])
-  if (worst) return badge(worst, `${count(troubled.length)} series had problems ${scope}: ${tally(counts)}`)
-  if (!rows.some((row) => row.runs.length)) return badge('cancelled', `No run ${scope}`)
-  return badge(timeline.catching_up || timeline.outages.length ? 'unproven' : 'succeeded', `No known problem ${scope}`)
+  const worst = Object.keys(STATES).find((state) => timeline.problems[state])
+  if (worst) return badge(worst, `${count(timeline.with_problems)} series had problems in this period: ${tally(timeline.problems)}`)
+  const isWhole = !(timeline.next || cursor || problems)
+  if (isWhole && !rows.some((row) => row.runs.length)) return badge('cancelled', 'No run in this period')
+  return badge(timeline.catching_up || timeline.outages.length ? 'unproven' : 'succeeded', 'No known problem in this period')
 }
 
 function periodControls(view) {
@@ -62,19 +54,24 @@ function periodControls(view) {
       view.isLive ? null : element('a', { href: here({ since: '', run: '' }) }, 'Now'),
       LENGTHS.map(length)),
     element('form', { action: '/timeline', 'aria-label': 'Go to a day' },
-      Object.entries(filters).filter(([, value]) => value).map(([name, value]) => element('input', { type: 'hidden', name, value })),
+      Object.entries({ ...filters, problems }).filter(([, value]) => value).map(([name, value]) => element('input', { type: 'hidden', name, value })),
       element('input', { type: 'date', name: 'day', value: wallTime(Math.min(view.now, view.until - 1)).slice(0, 10), required: true, 'aria-label': 'Day' }),
       element('button', { type: 'submit', class: 'quiet' }, 'Show day')))
 }
 
+/** A series that has recovered still had a problem in the period, so this filter differs from the one by status. */
+const problemChoices = (timeline) => element('nav', { id: 'problems', class: 'choices', 'aria-label': 'Filter by problems in this period' },
+  [['', 'All series', timeline.total], ['only', 'With problems', timeline.with_problems]].map(([value, words, series]) =>
+    element('a', { href: here({ problems: value }), 'aria-current': problems === value ? 'true' : null }, words, ' ', element('span', {}, count(series)))))
+
 function filterControls(timeline) {
   const choice = ([status, word]) => element('a', { href: here({ status }), 'aria-current': filters.status === status ? 'true' : null }, word)
-  const isUsed = Object.values(filters).some(Boolean)
+  const isUsed = Object.values(filters).some(Boolean) || Boolean(labelNotice())
   return element('details', { id: 'filters', open: isUsed }, element('summary', {}, 'Filter the series'),
     element('div', { class: 'toolbar' },
       element('nav', { class: 'choices', 'aria-label': 'Filter by current status' }, [['', 'All'], ...Object.entries(STATUSES).map(([status, word]) => [status, `${word} now`])].map(choice)),
-      filterForm('/timeline', { ...when, status: filters.status, tenant: filters.tenant, retired: filters.retired }, textFilter('text', 'Find a series', filters.text),
-        selectFilter('owner', timeline.owners, filters.owner), textFilter('label', 'Label=value', filters.label, 'text'))))
+      filterForm('/timeline', { ...when, problems, status: filters.status, tenant: filters.tenant, retired: filters.retired }, textFilter('text', 'Find a series', filters.text),
+        selectFilter('owner', timeline.owners, filters.owner), labelFilter())))
 }
 
 function outageNotice({ outages }) {
@@ -119,9 +116,7 @@ function viewOf(timeline, period, rows) {
 }
 
 function draw({ timeline, period }) {
-  const rank = (row) => (hasProblems(row) ? 0 : row.runs.length || row.slots.length ? 1 : 2)
   const rows = timeline.rows.map(({ is_summed_up: isSummedUp, ...row }) => ({ ...row, isSummedUp }))
-    .sort((one, other) => rank(one) - rank(other) || one.name.localeCompare(other.name))
   const view = viewOf(timeline, period, rows)
   shown = { rows, view }
   if (!hasScrolled) {
@@ -134,10 +129,10 @@ function draw({ timeline, period }) {
       element('p', { id: 'period', class: 'note' }, `${minute(timeline.since)} to ${minute(timeline.until)} · `,
         element('a', { href: here({ ...fixed(view.since, view.hours), cursor }) }, 'Permanent link'))),
     periodControls(view),
+    problemChoices(timeline),
     filterControls(timeline),
-    element('div', {}, badLabel ? notice('The label filter was ignored', ['write ', users(badLabel), ' with its value, such as team=data.']) : null,
-      timeline.catching_up ? notice('The timeline may be incomplete', timeline.catching_up) : null),
-    drawing ?? element('div', { class: 'empty card' }, element('p', {}, Object.values(filters).some(Boolean) ? 'No series matches this filter.' : 'No job has reported yet.')),
+    element('div', {}, labelNotice(), timeline.catching_up ? notice('The timeline may be incomplete', timeline.catching_up) : null),
+    drawing ?? element('div', { class: 'empty card' }, element('p', {}, problems || Object.values(filters).some(Boolean) ? 'No series matches this filter.' : 'No job has reported yet.')),
     drawing ? [key(drawing), element('div', {}, outageNotice(timeline)), tablePart(rows, isTableOpen)] : null,
     cursor || timeline.next ? element('nav', { class: 'turn', 'aria-label': 'More series' }, cursor ? element('a', { href: here() }, 'First page') : null,
       timeline.next ? element('a', { href: here({ cursor: timeline.next }), rel: 'next' }, 'Next page') : null) : null,
@@ -147,7 +142,7 @@ function draw({ timeline, period }) {
 async function loadSelection() {
   const chosen = selected
   if (!chosen) return
-  const answers = await askAll(`${pathOf(chosen)}/contract-state${query(PROVISIONAL)}`, `${pathOf(chosen)}/dependencies`)
+  const answers = await askAll(`${pathOf(chosen)}/contract-state${query(PROVISIONAL)}`, `${pathOf(chosen)}/dependencies${query(PROVISIONAL)}`)
     .catch((error) => (error instanceof Refused && error.status !== 401 ? [error, error] : Promise.reject(error)))
   if (chosen === selected) selection = { key: chosen, job: answers[0], links: answers[1] }
 }
@@ -155,13 +150,14 @@ async function loadSelection() {
 /** The shortest period that has all runs and outages of the last 24 hours, so that a new site's runs are not one sliver. */
 function fittingHours({ rows, outages, next }) {
   const starts = [...rows.flatMap((row) => row.runs.slice(0, 1).map((one) => one.start)), ...outages.map((outage) => outage.since)].map(Date.parse)
-  return (starts.length && !next && LENGTHS.find((hours) => latest(hours, Date.now()).since <= Math.min(...starts))) || 24
+  return (starts.length && !next && !problems && !cursor && LENGTHS.find((hours) => latest(hours, Date.now()).since <= Math.min(...starts))) || 24
 }
 
 async function load() {
   const period = first.isLive ? latest(fittedHours || first.hours, Date.now()) : first
   const times = { since: new Date(period.since).toISOString(), until: new Date(period.until).toISOString() }
-  const [timeline] = await Promise.all([ask(`/timeline${query({ ...filters, ...times, label: splitList(filters.label), cursor, ...PROVISIONAL })}`), loadSelection()])
+  const request = (wanted) => ask(`/timeline${query({ ...wanted, ...times, problems: problems || 'first', cursor, ...PROVISIONAL })}`)
+  const [timeline] = await Promise.all([askFiltered(request), loadSelection()])
   if (first.isLive && !when.hours && !fittedHours) {
     fittedHours = fittingHours(timeline)
     if (fittedHours < period.hours) return load()
@@ -218,4 +214,5 @@ content.after(announcer)
 content.addEventListener('click', onClick)
 document.addEventListener('keydown', onKey)
 content.addEventListener('toggle', onToggle, true)
+keepTeamInMenu()
 const page = run({ load, draw, concerns: () => !shown || shown.view.until > Date.now(), actions: { deselect } })

@@ -21,8 +21,6 @@ function ownCheck({ ranges }, { proof }) {
 
 function verified(state, checked) {
   if (!checked) return 'This result is recorded in a tamper-evident log. Verify recomputes it from the recorded events with an independent implementation.'
-  if (checked.runs) return 'Verifying this run’s partition of the log. This can take a few minutes…'
-  if (checked.refused) return [element('strong', {}, checked.refused.message), `: ${checked.refused.detail}`]
   const { ok, partition, recomputed, chain_only: chainOnly, expired, note, difference } = checked
   if (!ok) {
     return [badge('failed', 'Verification failed'), ` Partition ${partition} has a difference. Tell the people who operate Finality.`,
@@ -39,8 +37,8 @@ const identity = ({ key, outcome, reason, marks, contract: [, version] }) => [
   version && ['Contract version', code(version)],
 ]
 
-/** checked: the result of Verify, that it is running, or null. */
-export function proofPart(state, history, checked) {
+/** isCut: whether the run has earlier entries than those in `history`. checked: the result of Verify, or null. */
+export function proofPart(state, history, isCut, checked) {
   const link = state.proof
   if (!link.chain) {
     return section('proof', 'Proof', element('div', {},
@@ -48,7 +46,7 @@ export function proofPart(state, history, checked) {
   }
   return section('proof', 'Proof', element('div', {},
     element('div', { class: 'verify' },
-      element('button', { type: 'button', class: 'quiet', 'data-do': 'verify', 'aria-disabled': checked?.runs ? 'true' : null }, 'Verify'),
+      element('button', { type: 'button', class: 'quiet', 'data-do': 'verify' }, 'Verify'),
       element('div', { role: 'status' }, verified(state, checked))),
     folded('Key, outcome and hashes', pairs([
       ...identity(state),
@@ -60,5 +58,5 @@ export function proofPart(state, history, checked) {
     ])),
     link.entry ? raw('The entry as it was hashed', link.entry) : element('p', { class: 'note' }, 'The entry is not shown, because this run was ',
       element('a', { href: `/audit${query({ kind: 'redaction', name: state.key })}` }, 'redacted'), '.'),
-    history.length ? raw(`All log entries of this run (${count(history.length)})`, JSON.stringify(history, null, 1)) : null))
+    history.length ? raw(`${isCut ? 'The latest' : 'All'} log entries of this run (${count(history.length)})`, JSON.stringify(history, null, 1)) : null))
 }

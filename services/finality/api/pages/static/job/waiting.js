@@ -8,20 +8,20 @@ import { isProblem } from '../shared/states.js'
 import { count } from '../shared/words.js'
 import { panel } from './panel.js'
 
-/** An incident also has the series that failed after its root run without a contract that says so. */
-function followers(state, alerts) {
-  const incident = alerts.find((alert) => alert.root?.job === state.key && !alert.summary && !alert.recovered && alert.affected_count > 1)
-  return incident ? element('p', {}, element('a', { href: alertPath(incident.id) }, element('strong', {}, `${count(incident.affected_count - 1)} more series`)),
-    ` ${incident.affected_count === 2 ? 'is' : 'are'} affected by the incident that began with this run.`) : null
+/** An alert can group series that failed independently, so this claims no cause. The dependencies show those. */
+function sharedAlert(state, alerts) {
+  const alert = alerts.find((one) => one.root?.job === state.key && !one.summary && !one.recovered && one.affected_count > 1)
+  return alert ? element('p', {}, element('a', { href: alertPath(alert.id) }, element('strong', {}, `${count(alert.affected_count - 1)} more series`)),
+    ` ${alert.affected_count === 2 ? 'is' : 'are'} in the same alert as this run.`) : null
 }
 
 /** links: the run's dependencies. The panel is null if there is nothing to say. */
 export function waitingPart(state, links, series, alerts) {
   const hasProblem = isProblem(state.state)
-  const affected = followers(state, alerts)
+  const affected = sharedAlert(state, alerts)
   if (links instanceof Refused) return hasProblem ? panel('waiting', 'What it holds up', affected, notice('The dependencies are unavailable', links.detail)) : null
   if (!links.needed_by.length && !hasProblem) return null
   const shared = series?.shared_with.length ? element('p', {}, 'The series is shared, so runs of ', users(series.shared_with.join(', ')), ' may wait for it.') : null
-  const listed = links.needed_by.length || !(affected || shared) ? downstreamList(links, partsOf(state.key).tenant, state.state) : null
+  const listed = links.needed_by.length || !shared ? downstreamList(links, partsOf(state.key).tenant, state.state) : null
   return panel('waiting', downstreamTitle(links, state.state), listed, affected, shared)
 }

@@ -3,7 +3,7 @@
 import { calendar, chart } from '../shared/charts.js'
 import { element, section, users } from '../shared/elements.js'
 import { legend } from '../shared/states.js'
-import { count, seconds, wallTime } from '../shared/words.js'
+import { count, seconds } from '../shared/words.js'
 
 const METRICS = 8 // charts
 const SHOWN = 2 // The other charts are folded away.
@@ -22,20 +22,10 @@ function chartsOf(limits, jobs) {
   return { charts, metricCount: metrics.length }
 }
 
-/** The API's calendar counts a success as running until it has its outcome. */
-function withReportedSuccesses(days, jobs) {
-  const dates = jobs.filter((job) => job.state === 'succeeded' && !job.outcome).map((job) => wallTime(job.time).slice(0, 10))
-  return days.map((day) => {
-    const { running = 0, succeeded = 0 } = day.runs
-    const moved = Math.min(running, dates.filter((date) => date === day.date).length)
-    return { ...day, runs: { ...day.runs, running: running - moved, succeeded: succeeded + moved } }
-  })
-}
-
 /** Returns the section that stands beside the runs, and the one with what does not fit there, or null. */
 export function historyParts({ days, zone, limits }, jobs) {
   const { charts, metricCount } = chartsOf(limits, jobs)
-  const figures = [...charts, calendar(withReportedSuccesses(days, jobs), zone)]
+  const figures = [...charts, calendar(days, zone)]
   const rest = figures.slice(SHOWN)
   return {
     shown: section('history', 'History', figures.slice(0, SHOWN),

@@ -1,7 +1,7 @@
 // The client for the HTTP API, and helpers that build the dashboard's URLs.
 
 import { prefixed, unprefixed } from './prefix.js'
-import { showAge } from './stale.js'
+import { noteFailure, noteResponse } from './stale.js'
 
 const TIMEOUT_MS = 30_000 // the default request timeout in milliseconds
 
@@ -20,18 +20,18 @@ export const PROVISIONAL = { provisional: true }
 /**
  * Requests a URL, and returns a successful response with its complete content. Throws `Refused`.
  * @param {string} url
- * @param {RequestInit & { timeoutMs?: number }} [options] A `timeoutMs` of 0 means no limit.
+ * @param {RequestInit & { timeoutMs?: number }} [options]
  * @returns {Promise<{ response: Response, content: Blob }>}
  */
 export async function request(url, { timeoutMs = TIMEOUT_MS, ...options } = {}) {
-  const signal = timeoutMs ? AbortSignal.timeout(timeoutMs) : undefined
+  const signal = AbortSignal.timeout(timeoutMs)
   let response
   let content
   try {
     response = await fetch(url, { ...options, signal })
     content = await response.blob()
   } catch {
-    if (signal?.aborted) throw new Refused(0, 'The request timed out', `The server did not respond within ${timeoutMs / 1000} seconds.`)
+    if (signal.aborted) throw new Refused(0, 'The request timed out', `The server did not respond within ${timeoutMs / 1000} seconds.`)
     if (response) throw new Refused(0, 'The response is incomplete', 'The connection was closed early. Try again.')
     throw new Refused(0, 'The server cannot be reached', 'Check your network connection and that the API is running.')
   }
@@ -40,12 +40,22 @@ export async function request(url, { timeoutMs = TIMEOUT_MS, ...options } = {}) 
   throw new Refused(response.status, problem?.title ?? `The server responded with status ${response.status}`, problem?.detail ?? '')
 }
 
-/** Requests a path under /api/v1 and returns the response's data. Throws `Refused`. */
-export async function ask(path, { method = 'GET', body, timeoutMs } = {}) {
+/**
+ * Requests a path under /api/v1 and returns the response's data. Throws `Refused`. Unless the request `isOptional`, the
+ * page then warns that a part of it is missing.
+ * @param {string} path
+ * @param {{ method?: string, body?: unknown, timeoutMs?: number, isOptional?: boolean }} [options]
+ */
+export async function ask(path, { method = 'GET', body, timeoutMs, isOptional = false } = {}) {
   const headers = { accept: 'application/json', ...(body && { 'content-type': 'application/json' }) }
-  const { response, content } = await request(prefixed(`/api/v1${path}`), { method, headers, timeoutMs, body: body && JSON.stringify(body) })
+  const options = { method, headers, timeoutMs, body: body && JSON.stringify(body) }
+  const { response, content } = await request(prefixed(`/api/v1${path}`), options).catch((error) => {
+    const isServersFault = !error.status || error.status === 429 || error.status >= 500
+    if (method === 'GET' && isServersFault && !isOptional) noteFailure(error.detail || error.message)
+    throw error
+  })
   const text = await content.text()
-  showAge(response)
+  if (!isOptional) noteResponse(response)
   try {
     return text ? JSON.parse(text) : null
   } catch {

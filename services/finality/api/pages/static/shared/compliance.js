@@ -1,12 +1,15 @@
 // The compliance report of one contract. It is loaded on request, because it reads all runs of its period.
 
 import { button } from './alerts.js'
-import { pathOf, Refused } from './api.js'
-import { reports } from './contract_terms.js'
-import { element, facts, notice, section, users } from './elements.js'
+import { ask, pathOf, query } from './api.js'
+import { element, facts, section, users } from './elements.js'
+import { reports } from './report_download.js'
 import { count, time } from './words.js'
 
 const LISTED = 10
+const TIMEOUT_MS = 11 * 60_000 // The server gives up after ten minutes.
+
+let report = null
 
 const WORDS = { missed: 'not met', SATISFIED: 'succeeded', VIOLATED: 'failed or missed', EXPIRED: 'timed out', UNPROVEN: 'result unknown', CANCELLED: 'cancelled' }
 const word = (name) => WORDS[name] ?? name.replace('_', ' ')
@@ -17,29 +20,32 @@ function listed(rows, total, describe) {
     total > LISTED ? element('li', { class: 'note' }, `and ${count(total - LISTED)} more`) : null)
 }
 
-function verdict(row) {
-  const reason = row.undecided ? `undecided runs (${count(row.undecided)})` : 'runs that retention has removed'
-  return [element('strong', { class: ['missed', 'incomplete'].includes(row.verdict) ? 'missed' : null }, word(row.verdict)),
-    row.verdict === 'incomplete' ? `, because ${reason} could change it` : null]
-}
+const verdict = (row, reason) => [element('strong', { class: ['missed', 'incomplete'].includes(row.verdict) ? 'missed' : null }, word(row.verdict)),
+  reason ? element('span', { class: 'place' }, reason) : null]
 
-function figures(report) {
-  if (report instanceof Refused) return notice('The report is unavailable', report.detail)
-  const [row] = report.contracts
+function figures({ contract: row, verdict_note: reason, made }) {
   if (!row) return element('p', {}, 'This contract had no runs in the last 30 days.')
   const told = row.notifications
   return element('div', { class: 'card' }, facts([
-    ['Verdict', ...verdict(row)],
+    ['Verdict', ...verdict(row, reason)],
     ['Runs', counts(row.runs)],
     ['First outcomes', counts(row.first_outcomes)],
     told.misses ? ['Problems', counts({ notified: told.notified, ...told.not_notified, 'without a receipt': told.unknown })] : null,
     told.notified ? ['Time to notify', `Median ${Math.round(told.median_s)} s, slowest ${Math.round(told.longest_s)} s`] : null,
     row.amended ? ['Amendments', listed(row.amendments, row.amended, (one) => [`${word(one.before)} to ${word(one.after)}, `, time(one.arrived || one.certified), one.sender ? [', sent by ', users(one.sender)] : null])] : null,
     row.excuses.length ? ['Excuses', listed(row.excuses, row.excuses.length, (one) => [users(one.reason), ' (', users(one.by), ')'])] : null,
-    ['As of', time(report.made)],
+    ['As of', time(made)],
   ]))
 }
 
-/** `report` is undefined until the user has requested it. */
-export const compliance = (scope, report) => section('compliance', 'Compliance',
-  element('p', {}, button('report', 'Count the last 30 days', null)), report ? figures(report) : null, reports(scope))
+export const compliance = (scope) => section('compliance', 'Compliance',
+  element('p', {}, button('report', 'Count the last 30 days', null)), element('div', {}, report ? figures(report) : null), reports(scope))
+
+/** What the button does, for `run`. `done` draws the page again. */
+export const complianceActions = (scope, done) => ({
+  report: async (_, showProgress) => {
+    showProgress('Counting the runs…')
+    report = await ask(`/report/contract${query(scope)}`, { timeoutMs: TIMEOUT_MS })
+    done()
+  },
+})

@@ -1,6 +1,7 @@
 // The parts of a contract in words, for the list of contracts and for the page of one.
 
 import { pathOf, query } from './api.js'
+import { attainedPercent } from './attainment.js'
 import { element, users } from './elements.js'
 import { count, relative, time } from './words.js'
 
@@ -73,20 +74,11 @@ export function budget(status) {
 }
 
 export function objective({ tenant, name, document: { spec }, objective: status }) {
-  const jobs = (more, text) => element('a', { href: `/jobs${query({ tenant, contract: name, ...more })}` }, text)
+  const jobs = (counted, text) => element('a', { href: `/jobs${query({ tenant, contract: name, counted, since: status.since, until: status.until })}` }, text)
   const figures = !status ? 'The figures are unavailable.' : status.attained === null ? 'No run has ended in this window.'
-    : [`${status.attained}% so far: `, jobs({ outcome: 'SATISFIED' }, `${count(status.met)} met`), ', ', jobs({ unmet: true }, `${count(status.missed)} not met`)]
+    : [`${attainedPercent(status)} so far: `, jobs('met', `${count(status.met)} met`), ', ', jobs('missed', `${count(status.missed)} not met`)]
   return [`${spec.objective.met} of runs over ${spec.objective.over}`, element('span', { class: 'place' }, figures), budget(status),
     status?.expected > status?.met + status?.missed ? element('span', { class: 'place' }, `The budget is sized for the ${count(status.expected)} scheduled runs of a full window.`) : null]
-}
-
-/** The links to the compliance report. `scope` can have a tenant and a contract. */
-export function reports(scope) {
-  const download = (format, text, period) => element('a', { href: `/api/v1/report${query({ ...scope, ...period, format })}`, download: '' }, text)
-  const now = new Date()
-  const [since, until] = [1, 0].map((back) => new Date(Date.UTC(now.getUTCFullYear(), now.getUTCMonth() - back)).toISOString())
-  return element('p', {}, 'Compliance report for the last 30 days: ', download('html', 'page'), ', ', download('csv', 'figures as CSV'), ', ', download('runs-csv', 'runs with proofs as CSV'), ', ',
-    download('json', 'JSON to verify'), '. There is also one for ', download('html', 'last month', { since, until }), '.')
 }
 
 export function lastSelected({ last_selected: at = null }) {

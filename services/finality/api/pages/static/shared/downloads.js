@@ -4,6 +4,7 @@
 import { perform } from './action.js'
 import { request } from './api.js'
 import { element } from './elements.js'
+import { delayText } from './stale.js'
 
 const TIMEOUT_MS = 15 * 60_000
 const RELEASE_AFTER_MS = 60_000
@@ -18,7 +19,7 @@ async function save(link) {
   const url = URL.createObjectURL(new Blob([content], { type: 'application/octet-stream' }))
   Object.assign(element('a'), { href: url, download: name }).click()
   setTimeout(() => URL.revokeObjectURL(url), RELEASE_AFTER_MS)
-  return `Downloaded ${name}.`
+  return `Downloaded ${name}. ${delayText()}`.trim()
 }
 
 /** Handles the download links of the whole page, including those that are added later. */

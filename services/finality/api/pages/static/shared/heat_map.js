@@ -20,7 +20,7 @@ export function heatMap({ label, times, rows, more }, pathOf) {
   return [
     element('div', { class: 'heat' },
       rows.map((row) => [
-        element('a', { href: pathOf(row.value) }, users(row.value || '(empty)')),
+        element('a', { href: pathOf(row.value, times[0], times.at(-1)) }, users(row.value || '(empty)')),
         element('div', { class: 'cells', 'aria-hidden': 'true' }, row.jobs.map((_, at) => cell(row, at))),
         element('span', { class: 'note' }, `${count(sum(row.missed))} of ${count(sum(row.jobs))}`),
       ]),

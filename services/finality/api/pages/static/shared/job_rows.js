@@ -2,7 +2,7 @@
 
 import { partsOf, pathOf } from './api.js'
 import { element, table, users } from './elements.js'
-import { runBadge } from './states.js'
+import { isProblem, runBadge } from './states.js'
 import { tenantAfter } from './tenants.js'
 import { unmetTexts } from './wordings.js'
 import { none, seconds, time, unmet } from './words.js'
@@ -28,15 +28,11 @@ export function origin(job) {
   return parts.filter(Boolean).map((part, at) => [at ? ' · ' : '', part])
 }
 
-/** Why a run needs attention, in one line: its source's error message, or else its first unmet requirement. */
+/** Why a run needs attention, in one line. The API has no `details` for a run whose log entries have expired. */
 export function cause(job) {
   if (job.late) return ['No run was reported in time. ', element('a', { href: pathOf(job.late) }, 'View the late run')]
-  if (job.state === 'missed') return 'The expected run never started.'
-  if (job.state === 'succeeded' || job.state === 'running') return null
-  if (job.error) return users(job.error)
-  if (job.state === 'cancelled') return null
-  if (job.phase === 'FAILED' && job.state === 'failed') return 'Reported a failure, without an error message.'
-  if (job.unmet?.length) return [users(unmetTexts(job)[0]), job.unmet.length > 1 ? `, and ${job.unmet.length - 1} more` : '']
+  if (job.details) return users(job.unmet_wording ? job.details.replace(job.unmet[0], () => unmetTexts(job)[0]) : job.details)
+  if (!isProblem(job.state)) return null
   const items = Object.keys(job.delta)
   const item = items.find((name) => name === 'deadline') ?? items.find((name) => name === 'phase') ?? items[0]
   return item === undefined ? null : [unmet(job, item), items.length > 1 ? `, and ${items.length - 1} more` : '']

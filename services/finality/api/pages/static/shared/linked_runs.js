@@ -34,19 +34,16 @@ function effect({ key, is_met: isMet, through, uses_another_run: usesAnother }, 
   return through || state !== 'succeeded' ? ['Its next run needs ', source, ' to succeed first.'] : 'Its next run can use this result.'
 }
 
-/** Whether a run in this state keeps the linked one from succeeding. */
-const isHeldUp = (link, state) => link.is_met === false || (link.is_met === null && !link.uses_another_run && state !== 'succeeded')
-
 export const upstreamList = (links, tenant) => element('ul', { class: 'lines' }, links.waited_for.map((link) => item(link, tenant, findingText(link))))
 
 /** state: that of the run which the others need. */
 export function downstreamList(links, tenant, state) {
   if (!links.needed_by.length) return element('p', {}, 'Nothing is known to wait for this run.')
-  const ordered = links.needed_by.toSorted((one, other) => isHeldUp(other, state) - isHeldUp(one, state))
-  const items = ordered.map((link) => item(link, tenant, effect(link, state), !link.key && isHeldUp(link, state)))
+  const ordered = links.needed_by.toSorted((one, other) => other.is_held_up - one.is_held_up)
+  const items = ordered.map((link) => item(link, tenant, effect(link, state), !link.key && link.is_held_up))
   const rest = items.slice(LISTED)
   return [element('ul', { class: 'lines' }, items.slice(0, LISTED)),
     rest.length ? element('details', {}, element('summary', {}, `${rest.length} more`), element('ul', { class: 'lines' }, rest)) : null]
 }
 
-export const downstreamTitle = (links, state) => (isProblem(state) || links.needed_by.some((link) => isHeldUp(link, state)) ? 'What it holds up' : 'What waits for it')
+export const downstreamTitle = (links, state) => (isProblem(state) || links.needed_by.some((link) => link.is_held_up) ? 'What it holds up' : 'What waits for it')

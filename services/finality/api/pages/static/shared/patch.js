@@ -1,37 +1,38 @@
 // Updates a DOM tree in place to match a newly rendered one, which preserves focus, selection, open details and the
-// scroll position. Rows are matched by their `data-key`. A node with `data-kept` and the attribute `aria-busy` belong to
-// an action, so they stay.
+// scroll position. Elements are matched by their `data-key` or their ID. A node with `data-kept` and the attribute
+// `aria-busy` belong to an action, so they stay.
 
-const keyOf = (node) => node.dataset?.key
+const LISTS = new Set(['TBODY', 'UL', 'OL'])
+
+const isRow = (node) => node.dataset?.key !== undefined
+const keyOf = (node) => (isRow(node) || node.id ? `${node.nodeName} ${node.dataset.key ?? node.id}` : undefined)
 const firstRendered = (node) => (node?.dataset?.kept === undefined ? node : firstRendered(node.nextSibling))
 
-/** Whether two trees have the same rows in the same order. */
-export function sameRows(old, fresh) {
-  const keys = (tree) => [...tree.querySelectorAll('[data-key]')].map(keyOf).join('\n')
-  return keys(old) === keys(fresh)
+/**
+ * Updates `old` to match `fresh`, which has the same tag name, and returns whether a change of a list was held back.
+ * If `held` is 'order', the rows of each list keep their order. If it is 'rows', none is added or removed either, and a
+ * row that can no longer be updated is marked as outdated.
+ */
+export function patch(old, fresh, held = '') {
+  const focused = document.activeElement
+  const waits = patchNode(old, fresh, held)
+  if (focused?.isConnected && focused !== document.activeElement) focused.focus({ preventScroll: true }) // It was moved.
+  return waits
 }
 
-/** Updates the content of the rows that both trees have. No row is added, removed or moved. */
-export function patchRows(old, fresh) {
-  const rows = new Map([...fresh.querySelectorAll('[data-key]')].map((row) => [keyOf(row), row]))
-  for (const row of old.querySelectorAll('[data-key]')) {
-    if (rows.has(keyOf(row))) patch(row, rows.get(keyOf(row)))
-  }
-}
-
-/** Updates `old` to match `fresh`, which has the same tag name. A row is marked as changed if its `data-state` differs
- * or, without one, its text. */
-export function patch(old, fresh) {
-  if (old.isEqualNode(fresh)) return
+/** A row is marked as changed if its `data-state` differs or, without one, its text. */
+function patchNode(old, fresh, held) {
+  if (old.isEqualNode(fresh)) return false
   if (old.nodeType !== Node.ELEMENT_NODE) {
     old.data = fresh.data
-    return
+    return false
   }
   const stateOf = () => old.dataset.state ?? old.textContent
-  const said = stateOf()
+  const before = stateOf()
   patchAttributes(old, fresh)
-  patchChildren(old, fresh)
-  if (keyOf(old) !== undefined && stateOf() !== said) old.classList.add('changed')
+  const waits = patchChildren(old, fresh, held)
+  if (isRow(old) && stateOf() !== before) old.classList.add('changed')
+  return waits
 }
 
 function patchAttributes(old, fresh) {
@@ -44,23 +45,46 @@ function patchAttributes(old, fresh) {
   }
 }
 
-function patchChildren(old, fresh) {
-  const rows = new Map([...old.children].filter((child) => keyOf(child) !== undefined).map((child) => [keyOf(child), child]))
+function outdated(row) {
+  const copy = row.cloneNode(true)
+  copy.className = 'outdated'
+  return copy
+}
+
+/** Returns the nodes that an element is to have: those of `fresh`, or what `held` leaves of them in a list. */
+function wantedChildren(old, fresh, held) {
+  const children = [...fresh.childNodes]
+  const rows = [...old.childNodes]
+  if (!held || !LISTS.has(old.nodeName) || !rows.length || ![...rows, ...children].every(isRow)) return children
+  const updates = new Map(children.map((child) => [keyOf(child), child]))
+  if (held === 'rows') return rows.map((row) => updates.get(keyOf(row)) ?? outdated(row))
+  const staying = rows.map((row) => updates.get(keyOf(row))).filter(Boolean)
+  const isStaying = new Set(staying)
+  return children.map((child) => (isStaying.has(child) && staying.shift()) || child)
+}
+
+function patchChildren(old, fresh, held) {
+  const children = wantedChildren(old, fresh, held)
+  let waits = children.length !== fresh.childNodes.length || children.some((child, at) => child !== fresh.childNodes[at])
+  const keys = new Set(children.map(keyOf))
+  const keyed = new Map()
+  for (const child of [...old.children].filter(keyOf)) {
+    if (keys.has(keyOf(child))) keyed.set(keyOf(child), child)
+    else child.remove()
+  }
   let next = firstRendered(old.firstChild)
-  for (const child of [...fresh.childNodes]) {
+  for (const child of children) {
     const alike = next && next.nodeName === child.nodeName && keyOf(next) === undefined ? next : null
-    const known = keyOf(child) === undefined ? alike : rows.get(keyOf(child))
-    if (!known) {
-      old.insertBefore(child, next)
-      continue
-    }
-    if (known === next) next = firstRendered(next.nextSibling)
-    else old.insertBefore(known, next)
-    patch(known, child)
+    const known = keyOf(child) === undefined ? alike : keyed.get(keyOf(child))
+    keyed.delete(keyOf(child))
+    if (known && known === next) next = firstRendered(next.nextSibling)
+    else old.insertBefore(known ?? child, next)
+    if (known && patchNode(known, child, held)) waits = true
   }
   while (next) {
     const gone = next
     next = firstRendered(next.nextSibling)
     gone.remove()
   }
+  return waits
 }

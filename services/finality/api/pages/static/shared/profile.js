@@ -6,6 +6,9 @@ import { element, safeUrl, users } from './elements.js'
 export const labelTexts = (labels = {}) => Object.entries(labels).map((pair) => pair.join('='))
 export const splitList = (text) => text.split(',').map((part) => part.trim()).filter(Boolean)
 
+/** The labels of a filter such as "team = data, host=n2". A comma that no further name follows is part of a value. */
+export const splitLabels = (text) => text.split(/,(?=\s*[^\s=,]+\s*=)/).map((part) => part.replace(/\s*=\s*/, '=').replace(/,\s*$/, '').trim()).filter(Boolean)
+
 /** Labels from texts such as team=data. Throws `Refused`. */
 export const parseLabels = (texts) => Object.fromEntries(texts.map((text) => {
   const at = text.indexOf('=')
@@ -28,8 +31,8 @@ export const profileFacts = ({ tenant, owner, severity, runbook, labels }) => [
 ].filter(Boolean)
 
 /** Whether an alert has the owner and all labels of a page's filters. */
-export const hasProfile = (alert, { owner, label }) => (!owner || alert.owner === owner) && splitList(label).every((text) => labelTexts(alert.labels).includes(text))
+export const hasProfile = (alert, { owner, label }) => (!owner || alert.owner === owner) && splitLabels(label).every((text) => labelTexts(alert.labels).includes(text))
 
 /** Whether a silence can cover such alerts. One that names no owner or label may. */
 export const mayCover = (silence, { owner, label }) => (!owner || !silence.series_owner || silence.series_owner === owner) &&
-  splitList(label).every((text) => !Object.hasOwn(silence.labels ?? {}, text.split('=')[0]) || labelTexts(silence.labels).includes(text))
+  splitLabels(label).every((text) => !Object.hasOwn(silence.labels ?? {}, text.split('=')[0]) || labelTexts(silence.labels).includes(text))

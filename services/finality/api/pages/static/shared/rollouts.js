@@ -85,13 +85,6 @@ export const consumerCard = (status) => (status.consumers.length ? consumers(sta
 
 /** The action of the two buttons. `done` reloads the page's data. */
 export const changeRollout = (done) => async (pressed) => {
-  pressed.disabled = true
-  try {
-    await ask(`/rollouts/${dataOf(pressed).map(encodeURIComponent).join('/')}`, { method: 'POST' })
-    done()
-  } catch (error) {
-    pressed.after(element('span', { role: 'alert', class: 'missed' }, users(error.detail || error.message)))
-  } finally {
-    pressed.disabled = false
-  }
+  await ask(`/rollouts/${dataOf(pressed).map(encodeURIComponent).join('/')}`, { method: 'POST' })
+  await done()
 }

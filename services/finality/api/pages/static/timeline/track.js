@@ -9,6 +9,7 @@ const LANE = 26 // pixels
 const MARGIN = 9 // above and below the lanes
 const MAX_LANES = 6
 const REACH = 14 // A click selects a run within this many pixels.
+const BREAKS = { paused: 'Paused', retired: 'Retired', deleted: 'Deleted' }
 
 const percent = (share) => `${share.toFixed(3)}%`
 
@@ -76,7 +77,7 @@ export function track(row, view) {
   const height = lanes.length * LANE + 2 * MARGIN
   const runs = row.runs.toSorted((one, other) => isProblem(one.state) - isProblem(other.state))
   return element('svg', { height, class: row.isSummedUp ? 'summed' : null, 'aria-hidden': 'true' },
-    row.pauses.map((pause) => band(view, pause, 'pause', 'No run is expected')),
+    row.pauses.map((pause) => band(view, pause, `pause ${pause.kind}`, `${BREAKS[pause.kind]}, so no run is expected`)),
     background(view),
     row.slots.map((slot) => upright(view, Date.parse(slot), 'slot', height - 6, height)),
     row.runs.map((run) => deadline(run, view, lanes)),
@@ -104,6 +105,10 @@ const sampleBar = (state, height) => sample(element('g', { class: `bar ${state}`
 const sampleLine = (kind, top) => sample(element('line', { class: kind, x1: 9, x2: 9, y1: top, y2: 17 }))
 const sampleBand = (kind) => sample(element('rect', { class: kind, width: 18, height: 18 }))
 
+/** All kinds of break look alike, so the legend names those that the chart has. */
+const breakWords = (chart) => Object.entries(BREAKS).filter(([kind]) => chart.querySelector(`rect.pause.${kind}`))
+  .map(([, word], at) => (at ? word.toLowerCase() : word)).join(' or ')
+
 /** The legend, with only the symbols that the drawn chart has. */
 export const key = (chart) => element('p', { class: 'key chart-key', 'aria-hidden': 'true' }, [
   ['.bar.succeeded', sampleBar('succeeded', 7), 'Succeeded'],
@@ -116,6 +121,6 @@ export const key = (chart) => element('p', { class: 'key chart-key', 'aria-hidde
   ['line.slot', sampleLine('slot', 11), 'Expected start'],
   ['line.deadline', sampleLine('deadline', 1), 'Deadline'],
   ['line.now', sampleLine('now', 1), 'Now'],
-  ['rect.pause', sampleBand('pause'), 'Paused'],
+  ['rect.pause', sampleBand('pause'), breakWords(chart)],
   ['rect.outage', sampleBand('outage'), 'Finality was down'],
 ].filter(([selector]) => chart.querySelector(selector)).map(([, ...parts]) => element('span', {}, parts)))
