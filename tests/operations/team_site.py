@@ -7,7 +7,6 @@ import asyncio
 import io
 import json
 import os
-import sys
 from contextlib import redirect_stderr, redirect_stdout
 from types import SimpleNamespace
 from unittest.mock import patch
@@ -21,7 +20,6 @@ from finality.cli.main import command_line
 from finality.client import http_transport
 from finality.core.errors import FinalityError
 from finality.formats.document_files import DocumentFile
-from finality.kafka import replay_dead_letters
 from finality.site import roles
 from finality.site.roles import statuses_of
 from promises.model import Fault
@@ -59,27 +57,20 @@ def contract_file(name, **spec):
     return DocumentFile(f"{name}.yaml", contract(name, **spec).encode())
 
 
-def _rebind(function, replacement):
-    for name, module in list(sys.modules.items()):
-        if name.startswith("finality.") and vars(module).get(function.__name__) is function:
-            setattr(module, function.__name__, replacement)
-
-
 class TeamSite:
     """`received` has the receiver's name and the body of every notification. `statuses` overrides their responses."""
 
-    def __init__(self, folder, has_standby=False):
+    def __init__(self, folder, has_standby=False, setup=None):
         faults = [Fault("switchover", "", 0, 0)] if has_standby else []  # This creates the site, but never happens.
         company = SimpleNamespace(seed=1, begin=BEGIN_S, quiet="", faults=faults)
         self.asked_site = "primary"
-        self.installation = VirtualInstallation(company, folder, False)
+        self.installation = VirtualInstallation(company, folder, False, setup)
         self.installation.serve = self._receive
         self.wait = self.installation.wait
         self.received = []
         self.statuses = {}
         roles.status_of = lambda context, name: dict(_STATUS)
         status_store.statuses_of = statuses_of
-        _rebind(replay_dead_letters.source_topics, lambda settings, prefix: {})
         http_transport.build_opener = lambda *_: SimpleNamespace(open=self._open)
         self.tokens = {name: self._token(name, *access) for name, access in CALLERS.items()}
         self.tokens["root"] = self._token("root", "admin", "*")
@@ -110,6 +101,10 @@ class TeamSite:
         event = {"job": f"acme/canonical/prod/run/{ident}", "series": series, "phase": phase, **fields}
         event["start" if phase == "RUNNING" else "end"] = str(time_ns)
         self.ok("POST", "events/canonical", event)
+
+    def produce(self, value, key=None, source="canonical"):
+        """Write a record to a source topic, as a Kafka producer does."""
+        self.installation.sites["primary"].kafka.append(f"finality.raw.{source}", 0, key, value, ())
 
     def request(self, caller, method, path, body=None):
         """The response of the API to a path below `/api/v1`."""

@@ -31,6 +31,7 @@ class Setup:
     fold: int | None = None  # the version with which the site starts, if that is not the newest
     memory_days: int = 30
     digest_every: int = 10_000  # The site forgets old jobs each time that it has read this many records.
+    accepts_bad_records: bool = False  # Otherwise a dead letter fails the test.
     skips_idle_time: bool = False  # The services are stepped less often while only their heartbeats are written.
 
 

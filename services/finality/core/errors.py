@@ -59,6 +59,10 @@ class NotFound(UsageError):
     """The object does not exist, or the caller may not see it (HTTP 404)."""
 
 
+class Conflict(UsageError):
+    """The object has changed since the caller read it, or it exists although the caller is creating it (HTTP 409)."""
+
+
 class RateLimited(UsageError):
     """The caller has exceeded a rate limit, and may retry after `wait_s` seconds (HTTP 429)."""
 

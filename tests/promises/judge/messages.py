@@ -13,6 +13,7 @@ from promises.terms import seconds
 ERROR_ID = re.compile(r"\bE\d+\b")  # Each error of the company has one of these, and no two have the same.
 ROOT_IS_OK = " is OK again, but "
 _EXACT_DURATION = re.compile(r"\b(?:\d+[dhms])*(?:\d+(?:ms|us|ns))+\b")
+_JOINING_S = 60  # A miss has joined its alert this long after the contract's waiting times.
 _PROPAGATION_S = 10  # A silence, an acknowledgement or a redaction takes effect within this time.
 
 
@@ -307,7 +308,15 @@ def _is_requested(judge, alert, before, message):
     is_acknowledged = (
         bool(handled) and handled[-1].kind == "acknowledge" and handled[-1].at + _PROPAGATION_S < message.at
     )
+    is_acknowledged = is_acknowledged and not _has_further_series(alert, handled[-1].at, message.at)
     return not intervals or (not is_acknowledged and message.at - before.at >= min(intervals) - SKEW_S)
+
+
+def _has_further_series(alert, acknowledged, until):
+    """Whether a series may have joined a shared alert after an acknowledgement, which ends that acknowledgement."""
+    misses = [one for one in alert.members if one.known <= until]
+    later = [one for one in misses if one.known + one.wait + _JOINING_S >= acknowledged]
+    return any(one.run.series is not other.run.series for one in later for other in misses)
 
 
 CHECKS = (

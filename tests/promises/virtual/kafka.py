@@ -56,6 +56,9 @@ class VirtualCluster(ModelCluster):
         self.greet()
         return f"{self.name}-{topic}", len(self.topics[topic])
 
+    def source_topics(self, _):
+        return {self.describe(topic)[0]: topic for topic in RAW}
+
     def visible_topics(self):
         self.greet()
         return [TOPIC]

@@ -191,7 +191,9 @@ class VirtualSite:
             return (index_of(records[-1].headers) or 0) if records else 0
 
         def rejected(partition, position, digest):
-            raise AssertionError(f"A valid report was rejected: {kafka.records('input', partition)[position - 1]}")
+            record = kafka.records("input", partition)[position - 1]
+            assert self._installation.setup.accepts_bad_records, f"A valid report was rejected: {record}"
+            return record
 
         views = {number: LogView(site.genesis_value, number, site.home) for number in _START}
         sink = partial(ModelSink, kafka.coordinator, kafka.link, tail_of=tail)

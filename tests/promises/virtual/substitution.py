@@ -141,6 +141,7 @@ def _kafka(installation):
     }
     return {f"kafka.client.{name}": on_cluster(client) for name, client in clients.items()} | {
         "kafka.load_state:recover": on_cluster(recover),
+        "kafka.replay_dead_letters:source_topics": on_cluster(kafka.VirtualCluster.source_topics),
         "kafka.setup.generations:newest_names": lambda settings, names, *_: names,
         "site.roles:statuses_of": lambda *_: [],  # The models of Kafka and Redis cannot report a site's status.
         "runtime.start_check:require_start": lambda *_: None,  # The model has no permissions or size limits.

@@ -141,7 +141,11 @@ class _Commands(CommandStore):
         self._parts = parts
 
     def apply_contracts(
-        self, contracts: Sequence[Contract], warn: Callable[[Fault], None], on_stored: Callable[[Stored], None]
+        self,
+        contracts: Sequence[Contract],
+        warn: Callable[[Fault], None],
+        on_stored: Callable[[Stored], None],
+        if_version: str | None = None,
     ) -> list[Stored]:
         stored = []
         for contract in contracts:

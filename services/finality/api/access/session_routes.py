@@ -19,6 +19,8 @@ from finality.api.http.options_method import with_options
 from finality.api.http.security_schemes import ANYBODY
 
 _BEARER = {"WWW-Authenticate": "Bearer"}
+_INVALID = "this token is not valid, or it has expired"
+_PRODUCER = "this is a producer token, which can only send events; sign in with a reader, operator or admin token"
 _SIGNED_OUT = may_answer(403) | {204: ResponseSpec(None, description="The session has ended.")}
 SIGNED_IN = "finality_signed_in"  # A cookie that lets the dashboard's scripts see that a session exists.
 
@@ -49,10 +51,7 @@ def session_routes(gate: Gate) -> Router:
             raise PermissionDeniedException("cross-origin sign-in is not allowed; sign in on this server's dashboard")
         found = gate.sign_in(data.token)
         if found is None:
-            raise NotAuthorizedException(
-                "this token cannot be used to sign in: it is invalid, has expired, or is a producer token",
-                headers=_BEARER,
-            )
+            raise NotAuthorizedException(_PRODUCER if gate.is_producer(data.token) else _INVALID, headers=_BEARER)
         return Response(_me(found.principal), status_code=201, cookies=cookies_of(request, found.text, found.lasts_s))
 
     @get("/", summary="Get the current user", sync_to_thread=False, responses=may_answer())

@@ -81,7 +81,7 @@ class TokenAdmin:
 
     def add(self, name: str, role: Grade, tenants: Sequence[str], lasts_ns: int = 0) -> Made:
         """Create a token. Without a lifetime, it expires with the administrator's access. Raises `UsageError`."""
-        if not name or not name.isprintable() or len(name) > 100:
+        if not name.strip() or not name.isprintable() or len(name) > 100:
             raise UsageError("a token name must have 1 to 100 printable characters")
         if not tenants or "" in tenants:
             raise UsageError(f"specify the token's tenants, or '{ALL}' for all tenants")

@@ -11,12 +11,17 @@ from finality.api.documents import (
 from finality.core.contracts.contract import Contract, Fault
 from finality.core.contracts.kubernetes_resources import TenantOf
 from finality.core.contracts.read_yaml import load_contracts
+from finality.core.series_aliases import NO_ALIASES, Aliases
 from finality.features.contracts.admission import faults_alone, faults_beside
+from finality.features.contracts.circles import circle_faults
 
 
-def check_contracts(text: str, tenant_of: TenantOf, applied: Sequence[Contract]) -> list[CheckedContract]:
+def check_contracts(
+    text: str, tenant_of: TenantOf, applied: Sequence[Contract], aliases: Aliases = NO_ALIASES
+) -> list[CheckedContract]:
     """Check each document alone and against the applied contracts."""
-    return [_checked(*_beside(applied, *found)) for found in load_contracts(text, "contract", tenant_of=tenant_of)]
+    documents = load_contracts(text, "contract", tenant_of=tenant_of)
+    return [_checked(*_beside(applied, aliases, *found)) for found in documents]
 
 
 def fault_row(fault: Fault) -> ContractFault:
@@ -41,10 +46,11 @@ def _checked(contract: Contract | None, faults: Sequence[Fault]) -> CheckedContr
 
 
 def _beside(
-    ruling: Sequence[Contract], contract: Contract | None, faults: Sequence[Fault]
+    ruling: Sequence[Contract], aliases: Aliases, contract: Contract | None, faults: Sequence[Fault]
 ) -> tuple[Contract | None, Sequence[Fault]]:
     """Add the semantic faults of a well-formed contract. The contract becomes None if it would be rejected."""
     if contract is None:
         return None, faults
     faults = [*faults, *faults_alone(contract), *faults_beside(contract, ruling)]
+    faults += circle_faults(contract, ruling, aliases)
     return (contract if all(fault.warning for fault in faults) else None), faults

@@ -50,18 +50,22 @@ class CommandStore:
         return await_command(self._open_site(), place, wait_s, is_enough or (lambda answers: False))
 
     def apply_contracts(
-        self, contracts: Sequence[Contract], warn: Callable[[Fault], None], on_stored: Callable[[Stored], None]
+        self,
+        contracts: Sequence[Contract],
+        warn: Callable[[Fault], None],
+        on_stored: Callable[[Stored], None],
+        if_version: str | None = None,
     ) -> list[Stored]:
         """Append the contracts that have changed. If one is rejected, those before it are still stored."""
-        return apply_all(self._open_site(), contracts, warn, on_stored)
+        return apply_all(self._open_site(), contracts, warn, on_stored, if_version=if_version)
 
     def removal_of(self, tenant: str, name: str) -> CommandPlace | None:
         """Return the last command about a contract, if that command removed it."""
         return removal_of(self._open_site(), tenant, name)
 
-    def remove_contract(self, tenant: str, name: str) -> CommandPlace:
+    def remove_contract(self, tenant: str, name: str, if_version: str | None = None) -> CommandPlace:
         """Append the command that removes a contract."""
-        return remove_contract(self._open_site(), tenant, name)
+        return remove_contract(self._open_site(), tenant, name, if_version)
 
     def change_rollout(self, build: rollout_commands.Build) -> CommandPlace:
         """Append the command that `build` makes from the current rollouts."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Executor
-from heapq import nlargest
 from typing import Any, NamedTuple
 
 from finality.api.backend.freshness import Freshness, report_stale
@@ -18,7 +17,7 @@ from finality.kafka.client.connection_check import greet
 from finality.kafka.replay_dead_letters import Sent, reoffer, source_topics
 from finality.runtime.cached_results import TIMEOUT_S, KeptAnswer
 from finality.settings import Context
-from finality.site.dead_letters import letters_of
+from finality.site.dead_letters import NewestLetters, letters_of
 from finality.site.fork import takeovers_of
 from finality.site.open_site import OpenSite
 from finality.site.roles import statuses_of
@@ -90,11 +89,12 @@ class StatusStore:
         self, freshness: Freshness = Freshness.RECENT, partition: int | None = None
     ) -> tuple[Iterable[Letter], DeadLetterTopics]:
         """Return the dead letters of one partition or of all, ordered by position, and their topics."""
-        site = self._open_site()
+        return letters_of(self._open_site(), None if partition is None else iter([partition])), self._letter_topics()
+
+    def _letter_topics(self) -> DeadLetterTopics:
         existing = self.existing_topics()
         owners = {topic: existing.tenants_of(topic) for topic in existing.names}
-        topics = DeadLetterTopics(self.source_topics() | existing.names, owners, site.names.raw(""))
-        return letters_of(site, None if partition is None else iter([partition])), topics
+        return DeadLetterTopics(self.source_topics() | existing.names, owners, self._open_site().names.raw(""))
 
     def resend(
         self, letters: Iterable[Letter], topic: str, again: bool, headers: list[tuple[str, bytes]]
@@ -112,6 +112,7 @@ class FollowedStatusStore(StatusStore):
         super().__init__(settings, open_site, notes)
         self._sites = KeptAnswer("sites", super().sites, pool, _SITES_FRESH_S)
         self._takeovers = KeptAnswer("takeovers", super().takeovers, pool, _TAKEOVERS_FRESH_S)
+        self._newest_letters = NewestLetters(_RECENT_LETTERS)
         self._letters = KeptAnswer("dead letters", self._read_letters, pool, _LETTERS_FRESH_S)
 
     def sites(
@@ -141,8 +142,8 @@ class FollowedStatusStore(StatusStore):
         return _last_value(self._letters)
 
     def _read_letters(self) -> tuple[Iterable[Letter], DeadLetterTopics]:
-        letters, topics = super().dead_letters()
-        return nlargest(_RECENT_LETTERS, letters, key=lambda letter: letter.at), topics
+        letters = self._newest_letters.read(self._open_site())
+        return letters, self._letter_topics() if letters else DeadLetterTopics()
 
     def _latest_takeovers(self) -> list[dict[str, Any]]:
         return self._takeovers(_FORK_WAIT_S)

@@ -8,6 +8,7 @@ from finality.api.declarations.operation import operation
 from finality.api.documents import Acknowledged
 from finality.features.alerts.explain_notifications import JobNotifications
 from finality.features.alerts.silences import Silence
+from finality.formats.if_version import IfVersion
 
 
 class ListedAlert(TypedDict):
@@ -30,6 +31,8 @@ class ListedAlert(TypedDict):
     told: list[str]
     closable: bool
     merged_into: str
+    version: NotRequired[str]
+    dismissal: NotRequired[str]
     series: NotRequired[str]
     summary: NotRequired[bool]
     owner: NotRequired[str]
@@ -62,12 +65,12 @@ def explain_notifications(key: str) -> JobNotifications:
 
 
 @operation("/operations/alerts/close", "operator")
-def close_job_alert(alert: str, comment: str = "") -> None:
+def close_job_alert(alert: str, comment: str = "", if_version: IfVersion = None) -> None:
     """Ends an alert although its jobs have not recovered."""
 
 
 @operation("/operations/alerts/acknowledge", "operator")
-def acknowledge_job_alert(alert: str, comment: str = "", owner: str = "") -> Acknowledged:
+def acknowledge_job_alert(alert: str, comment: str = "", owner: str = "", if_version: IfVersion = None) -> Acknowledged:
     """Records that the caller is handling an open alert, which stops its reminders."""
 
 

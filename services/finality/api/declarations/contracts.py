@@ -6,6 +6,7 @@ import msgspec
 
 from finality.api.declarations.operation import Wait, operation
 from finality.formats.document_files import DocumentFiles
+from finality.formats.if_version import IfVersion
 
 
 class ContractCommand(TypedDict):
@@ -83,7 +84,7 @@ def apply_contracts(files: DocumentFiles, wait: Wait = 30) -> ContractChanges:
 
 
 @operation("/operations/contracts/remove", "operator")
-def delete_contract(name: str, tenant: str = "", wait: Wait = 30) -> ContractChanges:
+def delete_contract(name: str, tenant: str = "", wait: Wait = 30, if_version: IfVersion = None) -> ContractChanges:
     """Removes a contract. If it was already removed, this only waits for the partitions."""
 
 

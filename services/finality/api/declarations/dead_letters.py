@@ -32,9 +32,20 @@ class ListedDeadLetter(TypedDict):
     source: RecordPosition | None
 
 
-class ShownDeadLetter(ListedDeadLetter):
-    """A dead letter with its raw `value` in Base64, and how to fix it."""
+class Correction(TypedDict):
+    """The source to which a corrected copy of a record is sent. Only an applied Source has a `tenant`."""
 
+    source: str
+    tenant: str
+
+
+class ShownDeadLetter(ListedDeadLetter):
+    """A dead letter with its raw `value` in Base64, and how to fix it.
+
+    `correction` is null if `value` is not the record itself, but an event that was derived from it.
+    """
+
+    correction: Correction | None
     entry: dict[str, Any]
     remedy: str
     commands: list[str]

@@ -4,6 +4,7 @@ from typing import Annotated
 
 from finality.api.declarations.operation import documented, operation
 from finality.features.series.documents import Destinations, DestinationTest
+from finality.formats.if_version import IfVersion
 
 _Destination = Annotated[str, documented(pattern="^(#[^ @]+|[^ @]+@[^ @]+)$", maxLength=318)]
 
@@ -15,7 +16,7 @@ def show_destinations(tenant: str, series: str = "", contract: str = "") -> Dest
 
 @operation("/destinations/set", "operator")
 def set_destinations(
-    tenant: str, notify: list[str], series: str = "", contract: str = "", reason: str = ""
+    tenant: str, notify: list[str], series: str = "", contract: str = "", reason: str = "", if_version: IfVersion = None
 ) -> Destinations:
     """Replaces the destinations of a series or of a contract. Each is a `#channel` or a mail address."""
 

@@ -5,6 +5,7 @@ from typing import Annotated
 import msgspec
 
 from finality.api.declarations.operation import Wait, documented, operation
+from finality.formats.if_version import IfVersion
 from finality.formats.moment import Moment
 
 MAX_LENGTHS = {"cron": 4_000, "zone": 64, "deadline": 32, "grace": 32, "run_time": 32, "split_by": 512}
@@ -65,7 +66,8 @@ class Monitor(msgspec.Struct, kw_only=True):
     have reported in the last 30 days. misses: the newest five of those. remarks: further advice. offered_run_time,
     offered_metrics, offered_split: what past runs suggest in addition. changes: what an update changes.
     interval: that of `every` or `successEvery`. after: the tenant's upstream series. after_within: how old their runs
-    may be, if that is the same for all.
+    may be, if that is the same for all. current_version: that of the applied contract together with the destinations,
+    for `if_version`.
     """
 
     tenant: str
@@ -102,6 +104,7 @@ class Monitor(msgspec.Struct, kw_only=True):
     interval: str = ""
     after: list[str] = []
     after_within: str = ""
+    current_version: str = ""
 
 
 @operation("/monitors/terms", "reader")
@@ -156,5 +159,6 @@ def apply_monitor(
     every: _Duration = "",
     after: _After | None = None,
     after_within: _Duration = "",
+    if_version: IfVersion = None,
 ) -> Monitor:
     """Applies the proposed contract and destinations. With a version, only that contract is applied."""

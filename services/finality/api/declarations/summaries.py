@@ -2,6 +2,7 @@
 
 from finality.api.declarations.operation import operation
 from finality.features.summaries.documents import SummaryPreview, SummarySchedule
+from finality.formats.if_version import IfVersion
 
 
 @operation("/summaries/list", "reader")
@@ -11,7 +12,7 @@ def list_summaries() -> list[SummarySchedule]:
 
 @operation("/summaries/set", "operator")
 def set_summary(
-    tenant: str, destination: str, every: str, zone: str = "UTC", all_jobs: bool = False
+    tenant: str, destination: str, every: str, zone: str = "UTC", all_jobs: bool = False, if_version: IfVersion = None
 ) -> SummarySchedule:
     """Sets when a `#channel` or a mail address gets its summary, such as `Mon 08:00` or `08:00`.
 
@@ -20,7 +21,7 @@ def set_summary(
 
 
 @operation("/summaries/remove", "operator")
-def remove_summary(tenant: str, destination: str) -> None:
+def remove_summary(tenant: str, destination: str, if_version: IfVersion = None) -> None:
     """Ends the summaries of a destination."""
 
 

@@ -6,6 +6,7 @@ from typing import Annotated, Literal
 
 import msgspec
 
+from finality.formats.if_version import IfVersion
 from finality.formats.moment import Moment
 
 
@@ -61,6 +62,7 @@ class AcknowledgementAsked(msgspec.Struct, forbid_unknown_fields=True):
     """A request to acknowledge or close an alert."""
 
     comment: Annotated[str, msgspec.Meta(max_length=200)] = ""
+    if_version: IfVersion = None
 
 
 class SilenceAsked(msgspec.Struct, forbid_unknown_fields=True, kw_only=True):
@@ -91,10 +93,11 @@ class JobAlert(msgspec.Struct, kw_only=True):
     - `recovered`: when its jobs recovered, if it stays open to prevent flapping or for a related series.
     - `closes`: when it will then close, unless a job fails again. It is omitted while that series is failing.
     - `ended`, `why`: when and why it ended, if it has.
-    - `dismissal`: the excuse, pause, retirement or removal that closed it.
+    - `dismissal`: the operator, excuse, pause, retirement or removal that closed it.
     - `failed_for`: if it has ended with a recovery, how long its jobs had been failing, worded as in notifications.
     - `is_root_ok`: the root has recovered, but a run that followed from it has not.
     - `unchecked_runs`: up to 500 of the runs that an outage left not judged, if the alert was requested by its ID.
+    - `version`: it changes with the acknowledgement, and when the alert reopens or gains another series' problem.
     """
 
     id: str
@@ -129,6 +132,7 @@ class JobAlert(msgspec.Struct, kw_only=True):
     failed_for: str = ""
     is_root_ok: bool = False
     unchecked_runs: list[UncheckedRun] = []
+    version: str = ""
 
 
 class SilenceRow(msgspec.Struct, kw_only=True):

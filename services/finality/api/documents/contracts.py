@@ -7,6 +7,7 @@ from typing import Any
 import msgspec
 
 from finality.features.contracts.documents import Comparison, ObjectiveResult
+from finality.formats.if_version import IfVersion
 
 
 class MissedRun(msgspec.Struct, kw_only=True):
@@ -73,6 +74,12 @@ class ContractText(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
     """A contract file, YAML or JSON."""
 
     text: str
+
+
+class ContractChange(ContractText, kw_only=True, forbid_unknown_fields=True):
+    """A contract to apply."""
+
+    if_version: IfVersion = None
 
 
 class CheckedContract(msgspec.Struct, kw_only=True):

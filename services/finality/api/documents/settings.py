@@ -74,17 +74,22 @@ class TokenList(msgspec.Struct):
 
 
 class LastDelivery(msgspec.Struct):
-    """When a receiver last responded to a message, and whether it accepted that message."""
+    """When a message was last sent to a receiver, and whether it accepted that message.
+
+    `problem` has the status or the error code of a message that it did not accept.
+    """
 
     at: str
     accepted: bool
+    problem: str = ""
 
 
 class ReceiverRow(msgspec.Struct, kw_only=True):
     """An alert receiver, with its filters and delivery status.
 
     An empty filter matches everything. A filter is null if it may contain names of other tenants. Only deliveries for
-    the caller's tenants are included. `undelivered` counts the open alerts whose last delivery attempt failed.
+    the caller's tenants are included. `undelivered` counts the alerts whose last delivery attempt failed, if
+    they are open or will be tried again.
     """
 
     name: str
@@ -99,6 +104,20 @@ class ReceiverRow(msgspec.Struct, kw_only=True):
     last_test: LastDelivery | None
 
 
+class DestinationReceiver(msgspec.Struct, kw_only=True):
+    """A receiver that delivers to the destinations which teams choose, with the status of those deliveries.
+
+    `allowed` has each tenant's Slack channels, or its mail domains as `@DOMAIN`. See `ReceiverRow` for the rest.
+    """
+
+    name: str
+    kind: str
+    allowed: dict[str, list[str]]
+    last_delivery: LastDelivery | None
+    undelivered: int
+    last_test: LastDelivery | None
+
+
 class ReceiverList(msgspec.Struct):
     """The receivers to which the caller's tenants can route alerts.
 
@@ -108,6 +127,7 @@ class ReceiverList(msgspec.Struct):
 
     receivers: list[ReceiverRow]
     allowed_destinations: list[str] = []
+    destination_receivers: list[DestinationReceiver] = []
 
 
 class ReceiverTestRequest(msgspec.Struct, forbid_unknown_fields=True):

@@ -149,10 +149,15 @@ class TakeoverRow(msgspec.Struct, kw_only=True):
 
 
 class DeadLetterRow(msgspec.Struct, kw_only=True):
-    """A dead letter, which is a source record that Finality could not use, with its error code."""
+    """A dead letter, which is a source record that Finality could not use, with its error code.
+
+    `job` is the key that the record names, or "". `needs_repair` is false if a replay would change nothing.
+    """
 
     place: str
     source: str
     code: str
     detail: str
     at: str
+    job: str = ""
+    needs_repair: bool = True

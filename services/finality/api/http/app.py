@@ -27,6 +27,7 @@ from finality.api.documents import (
     RerunAsked,
     SilenceAsked,
 )
+from finality.api.documents.contracts import ContractChange
 from finality.api.documents.settings import ReceiverTestRequest, TokenRequest
 from finality.api.http.auth_guard import doorkeeper
 from finality.api.http.error_responses import HANDLERS, PRINCIPAL
@@ -42,6 +43,7 @@ from finality.api.routes.actions import approval_routes, rerun_routes
 from finality.api.routes.causes import cause_routes
 from finality.api.routes.contract_search import contract_search_routes
 from finality.api.routes.contracts import contract_routes
+from finality.api.routes.deleted_series import deleted_series_routes
 from finality.api.routes.downloads import download_routes
 from finality.api.routes.drills import drill_routes
 from finality.api.routes.expected_runs import expected_routes
@@ -68,7 +70,8 @@ ROOT = "/api/v1"
 
 def build_app(backend: ServedBackend, access: Access, more: Sequence[Any] = (), prefix: str = "") -> KeyPaths:
     """Build the application. `more` has further route handlers or routers. For `prefix`, see `BelowPrefix`."""
-    about_jobs = (series_routes, jobs_routes, job_routes, export_routes, stream_routes, summary_routes)
+    about_series = (series_routes, deleted_series_routes)
+    about_jobs = (*about_series, jobs_routes, job_routes, export_routes, stream_routes, summary_routes)
     parts = (*about_jobs, site_routes, drill_routes, contract_routes, expected_routes, scaling_routes)
     further = (output_routes, rerun_routes, approval_routes, cause_routes, objective_routes, forecast_routes)
     changes = (node_routes, placement_routes, rollout_routes, opa_routes, operation_routes)
@@ -122,6 +125,7 @@ def _correct_document(app: Litestar) -> None:
         *(operation.request_type for operation in all_operations()),
         AcknowledgementAsked,
         ApprovalAsked,
+        ContractChange,
         ContractText,
         RehearsalAsked,
         RerunAsked,

@@ -12,6 +12,7 @@ from litestar.openapi.datastructures import ResponseSpec
 
 from finality.api.documents import Problem
 from finality.core.errors import (
+    Conflict,
     DependencyError,
     Disposition,
     Failed,
@@ -82,6 +83,8 @@ def _of_http(request: Request[Any, Any, Any], error: HTTPException) -> Response[
 def _of_ours(request: Request[Any, Any, Any], error: FinalityError) -> Response[bytes]:
     if isinstance(error, Forbidden | NotFound):
         return problem(403 if isinstance(error, Forbidden) else 404, str(error))
+    if isinstance(error, Conflict):
+        return problem(409, str(error))
     if isinstance(error, RateLimited):
         return problem(429, str(error), {"Retry-After": str(error.wait_s)})
     if isinstance(error, NotProcessed | OutOfContact):

@@ -18,6 +18,8 @@ from finality.api.documents.alerts import UncheckedRun
 from finality.api.http.timestamps import time_of_ms
 from finality.api.operations.caller import Caller, implements, requires
 from finality.api.operations.jobs import find_run
+from finality.api.operations.series import EDITING
+from finality.api.operations.versions import require_version, version_of
 from finality.core.contracts.glob import Glob, literal_pattern
 from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import DependencyError, Forbidden, NotFound, UsageError
@@ -26,7 +28,7 @@ from finality.features.alerts.alert_state import StoredAlert
 from finality.features.alerts.checkpoints import position_of
 from finality.features.alerts.explain_notifications import JobNotifications, notifications_of
 from finality.features.alerts.listing import Listed, alert_row
-from finality.features.alerts.outbox.miss_records import CLOSINGS, MISSES
+from finality.features.alerts.outbox.miss_records import CLOSINGS, MISSES, Closing
 from finality.features.alerts.request_validation import check_silence, closing_of
 from finality.features.alerts.silence_advice import pause_advice
 from finality.features.alerts.silences import SILENCES, Silence
@@ -51,9 +53,11 @@ def alert_document(backend: Backend, row: Listed) -> ListedAlert:
     """Return an alert with its acknowledgement and its recovery, if it has them."""
     fields = alert_row(row)
     document = cast(ListedAlert, {**fields, "told": fields["notified"]})
-    acknowledgement = backend.notes.acknowledgements.get(row.alert.id)
-    if acknowledgement is not None and acknowledgement.covers(row.alert.opened):
+    document["version"] = _version(backend, row.alert)
+    if (acknowledgement := _acknowledgement(backend, row.alert)) is not None:
         document["acknowledged"] = _acknowledged(acknowledgement)
+    if (closing := _closing(backend, row.alert)) is not None:
+        document["dismissal"] = closing.text
     if (recovery := backend.notes.listing.recovery(row, _quiet_ms(backend))) is not None:
         document["recovered"] = time_of_ms(recovery.at)
         if recovery.closes:
@@ -112,29 +116,36 @@ def explain_notifications(
 
 @implements(declared.acknowledge_job_alert)
 def acknowledge_job_alert(
-    caller: Caller, backend: Backend, alert: str, comment: str = "", owner: str = ""
+    caller: Caller, backend: Backend, alert: str, comment: str = "", owner: str = "", if_version: str | None = None
 ) -> Acknowledged:
     """Record who is handling an open alert."""
     if len(comment) > _MAX_COMMENT:
         raise UsageError(f"the comment can have {_MAX_COMMENT} characters; shorten it")
-    opened = open_alert(caller, backend, alert).alert
     name = caller.responsible(owner)[:_MAX_OWNER]
-    acknowledgement = Acknowledgement(opened.opened, name, backend.now_ms(), scrub(comment), opened.tenant)
-    backend.notes.put(ACKNOWLEDGEMENTS, alert, acknowledgement)
+    with EDITING:
+        seen = _seen_alert(caller, backend, alert, if_version).alert
+        now_ms = backend.now_ms()
+        acknowledgement = Acknowledgement(seen.opened, name, now_ms, scrub(comment), seen.tenant, seen.additions)
+        backend.notes.put(ACKNOWLEDGEMENTS, alert, acknowledgement)
     return _acknowledged(acknowledgement)
 
 
 @requires("operator")
-def withdraw_acknowledgement(caller: Caller, backend: Backend, alert: str) -> None:
+def withdraw_acknowledgement(caller: Caller, backend: Backend, alert: str, if_version: str | None = None) -> None:
     """Mark an open alert as unacknowledged again."""
-    open_alert(caller, backend, alert)
-    backend.notes.delete(ACKNOWLEDGEMENTS, alert)
+    with EDITING:
+        _seen_alert(caller, backend, alert, if_version)
+        backend.notes.delete(ACKNOWLEDGEMENTS, alert)
 
 
 @implements(declared.close_job_alert)
-def close_job_alert(caller: Caller, backend: Backend, alert: str, comment: str = "") -> None:
+def close_job_alert(
+    caller: Caller, backend: Backend, alert: str, comment: str = "", if_version: str | None = None
+) -> None:
     """Store the request to close an alert. The validator then ends it."""
-    backend.notes.put(CLOSINGS, alert, closing_of(open_alert(caller, backend, alert), scrub(comment)))
+    with EDITING:
+        row = _seen_alert(caller, backend, alert, if_version)
+        backend.notes.put(CLOSINGS, alert, closing_of(row, scrub(comment), caller.responsible("")[:_MAX_OWNER]))
 
 
 @implements(declared.create_silence)
@@ -199,6 +210,34 @@ def send_test_alerts(caller: Caller, backend: Backend, receiver: str) -> list[Tr
     """Send a test alert to one receiver or to all. The responses can quote secrets, so a route must not return them."""
     caller.require_all_tenants("testing any receiver")
     return list(try_receivers(backend.settings.alerts, receiver))
+
+
+def _seen_alert(caller: Caller, backend: Backend, ident: str, if_version: str | None) -> Listed:
+    """Like `open_alert`, and also raise `Conflict` if the alert has changed since the caller read it."""
+    if if_version is not None:
+        backend.notes.read(Freshness.CURRENT)
+    row = open_alert(caller, backend, ident)
+    taken = _acknowledgement(backend, row.alert)
+    change = f"{taken.owner} has acknowledged this alert" if taken else "this alert or its series have changed"
+    require_version(if_version, _version(backend, row.alert), f"{change} since you read it")
+    return row
+
+
+def _version(backend: Backend, alert: StoredAlert) -> str:
+    return version_of((alert.opened, alert.additions, _acknowledgement(backend, alert)))
+
+
+def _acknowledgement(backend: Backend, alert: StoredAlert) -> Acknowledgement | None:
+    stored = backend.notes.acknowledgements.get(alert.id)
+    return stored if stored is not None and stored.covers(alert) else None
+
+
+def _closing(backend: Backend, alert: StoredAlert) -> Closing | None:
+    """Return the request that has closed an ended alert, or the summary that it was part of."""
+    if alert.is_open or alert.end_reason != "closed" or alert.dismissal:
+        return None
+    requests = (CLOSINGS.get(backend.notes.records, ident, backend.now_ns()) for ident in (alert.id, alert.summary))
+    return next((one for one in requests if one is not None and one.opened <= alert.ended), None)
 
 
 def _quiet_ms(backend: Backend) -> int:

@@ -31,7 +31,7 @@ def require_removable_pause(backend: Backend, contract: Contract, name: str) -> 
 def remove_pause(caller: Caller, backend: Backend, contract: Contract) -> str:
     """Apply the contract without its open pauses, and return the warning for the user."""
     changed = without_open_pauses(contract, backend.now_ns())
-    store_contracts(caller, backend, [changed], lambda fault: None)
+    store_contracts(caller, backend, [changed], lambda fault: None, contract.version)
     record_monitor(backend.notes.records, contract, changed, backend.now_ns(), backend.notes.write)
     return (
         f"the pause was removed from the contract {contract.name}; if you keep it in a file, remove expect.pauses "

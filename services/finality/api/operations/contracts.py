@@ -45,7 +45,11 @@ def find_expected_runs(caller: Caller, backend: Backend, freshness: Freshness) -
 
 @requires("operator")
 def store_contracts(
-    caller: Caller, backend: Backend, contracts: Sequence[Contract], warn: Callable[[Fault], None]
+    caller: Caller,
+    backend: Backend,
+    contracts: Sequence[Contract],
+    warn: Callable[[Fault], None],
+    if_version: str | None = None,
 ) -> list[Stored]:
     """Append the contracts that have changed. After an error, report which of them were stored."""
     for contract in contracts:
@@ -55,7 +59,7 @@ def store_contracts(
         warn(fault)
     stored: list[Stored] = []
     try:
-        return backend.commands.apply_contracts(contracts, warn, stored.append)
+        return backend.commands.apply_contracts(contracts, warn, stored.append, if_version)
     except FinalityError:
         for contract, place, _ in stored:
             caller.report(f"{contract.name} {contract.version}: stored as command {place[1]}")
@@ -79,13 +83,15 @@ def apply_contracts(caller: Caller, backend: Backend, files: DocumentFiles, wait
 
 
 @implements(declared.delete_contract)
-def delete_contract(caller: Caller, backend: Backend, name: str, tenant: str = "", wait: float = 30) -> ContractChanges:
+def delete_contract(
+    caller: Caller, backend: Backend, name: str, tenant: str = "", wait: float = 30, if_version: str | None = None
+) -> ContractChanges:
     """Remove a contract unless it is already removed, and wait until the partitions have processed the removal."""
     tenant = caller.tenant(tenant)
     place = backend.commands.removal_of(tenant, name)
     if place is None:
         _applied_contract(backend, tenant, name, Freshness.CURRENT)
-        place = backend.commands.remove_contract(tenant, name)
+        place = backend.commands.remove_contract(tenant, name, if_version)
     caller.report(
         f"the removal of {name} is stored as command {place[1]}; partitions apply it after their earlier input"
     )

@@ -11,6 +11,7 @@ from finality.api.backend.freshness import Freshness
 from finality.api.backend.status import DeadLetterTopics
 from finality.api.declarations import dead_letters as declared
 from finality.api.declarations.dead_letters import (
+    Correction,
     DeadLetters,
     ListedDeadLetter,
     RecordPosition,
@@ -20,7 +21,16 @@ from finality.api.declarations.dead_letters import (
 from finality.api.operations.caller import Caller, implements
 from finality.clock import MS_PER_S
 from finality.core.errors import NotFound, UsageError
-from finality.core.results.dead_letter import Letter, codes_of, place_of, raw_headers, remedy, ways_out
+from finality.core.results.dead_letter import (
+    Letter,
+    codes_of,
+    is_event,
+    named_jobs,
+    place_of,
+    raw_headers,
+    remedy,
+    ways_out,
+)
 from finality.site.audit.stored_changes import record_change
 from finality.sources.registry import NAMED, source_by_name
 
@@ -30,14 +40,17 @@ def visible_dead_letters(
 ) -> tuple[Iterator[Letter], DeadLetterTopics]:
     """Return the caller's dead letters and their topics.
 
-    A record belongs to the tenants whose Sources read its topic, or else to the tenant of its job, or else to the site.
+    A record belongs to the tenants whose Sources read its topic, or else to those of the jobs that it names, or else to
+    the site. The caller must have all of these tenants.
     """
     caller.require_role("operator")
     letters, topics = backend.status.dead_letters(freshness, partition)
 
     def is_visible(letter: Letter) -> bool:
         owners = topics.owners.get(letter.origin.topic_id) if letter.origin else None
-        return all(map(caller.sees, owners)) if owners else caller.principal.sees_job(letter.job)
+        if owners or caller.tenants is None:
+            return all(map(caller.sees, owners or ()))
+        return all(map(caller.principal.sees_job, jobs_of(letter, topics) or [""]))
 
     return filter(is_visible, letters), topics
 
@@ -45,6 +58,17 @@ def visible_dead_letters(
 def topic_name(letter: Letter, topics: DeadLetterTopics) -> str:
     """Return the topic that held a dead letter's record, or "" if it had none or the topic was deleted."""
     return "" if letter.origin is None else topics.names.get(letter.origin.topic_id, "")
+
+
+def source_name(letter: Letter, topics: DeadLetterTopics) -> str:
+    """Return the source that the record's header names, or else its topic without Finality's prefix."""
+    named = dict(raw_headers(letter.headers)).get(NAMED)
+    return named.decode("utf-8", "replace") if named else topic_name(letter, topics).removeprefix(topics.prefix)
+
+
+def jobs_of(letter: Letter, topics: DeadLetterTopics) -> list[str]:
+    """Return the job keys that a dead letter names."""
+    return named_jobs(letter, source_name(letter, topics) == "canonical")
 
 
 @implements(declared.list_dead_letters)
@@ -66,6 +90,7 @@ def show_dead_letter(caller: Caller, backend: Backend, place: str) -> ShownDeadL
         "entry": letter.entry,
         "remedy": remedy(letter),
         "commands": list(ways_out(letter)),
+        "correction": _correction(backend, letter, topics),
         "value": base64.b64encode(letter.value).decode(),
         "headers": [[name, (value or b"").decode("utf-8", "replace")] for name, value in raw_headers(letter.headers)],
     }
@@ -111,6 +136,16 @@ def replay_dead_letters(
         )
         for row in results
     ]
+
+
+def _correction(backend: Backend, letter: Letter, topics: DeadLetterTopics) -> Correction | None:
+    """The fold's dead letters hold an event that was derived from a valid record, so there is nothing to correct."""
+    if letter.job and is_event(letter.value):
+        return None
+    if letter.origin is None or letter.origin.topic_id not in topics.owners:
+        return Correction(source=source_name(letter, topics), tenant="")
+    tenant, source = backend.status.existing_topics().source_of(letter.origin.topic_id)
+    return Correction(source=source, tenant=tenant)
 
 
 def _replay_target(to: str, topics: DeadLetterTopics) -> str:
@@ -169,7 +204,7 @@ def _summary(letter: Letter, topics: DeadLetterTopics) -> ListedDeadLetter:
         field=fault["field"],
         found=fault["found"],
         wanted=fault["wanted"],
-        job=letter.job,
+        job=next(iter(jobs_of(letter, topics)), ""),
         length=len(letter.value),
         position=letter.entry.get("position", 0),
         published=published.strftime("%Y-%m-%d %H:%M:%SZ") if published else "",

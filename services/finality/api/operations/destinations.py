@@ -8,7 +8,8 @@ from __future__ import annotations
 from finality.api.backend.backend import Backend
 from finality.api.declarations import destinations as declared
 from finality.api.operations.caller import Caller, implements
-from finality.api.operations.series import current_overview, editor_for, subject_of
+from finality.api.operations.series import EDITING, current_overview, editor_for, subject_of
+from finality.api.operations.versions import require_version, version_of
 from finality.features.alerts import try_destination as testing
 from finality.features.alerts.tenant_receivers import destination_problems
 from finality.features.series.destinations import Subject, allowed, chosen, parse_destination
@@ -34,11 +35,15 @@ def set_destinations(
     series: str = "",
     contract: str = "",
     reason: str = "",
+    if_version: str | None = None,
 ) -> Destinations:
     """Replace the destinations of a series or of a contract."""
     overview = current_overview(backend)
     subject = subject_of(caller, overview, tenant, series, contract)
-    editor_for(backend, reason).notify(subject, notify, backend.settings.alerts.receivers)
+    with EDITING:
+        current = version_of(chosen(overview.registry.notes, subject, backend.now_ns()))
+        require_version(if_version, current, "someone has changed these destinations since you read them")
+        editor_for(backend, reason).notify(subject, notify, backend.settings.alerts.receivers)
     return _listing(backend, overview, subject)
 
 
@@ -75,4 +80,5 @@ def _listing(backend: Backend, overview: Overview, subject: Subject) -> Destinat
         allowed_channels=allowed(receivers, tenant, "slack"),
         allowed_domains=allowed(receivers, tenant, "email"),
         of_series={name: list(own) for name in names if (own := chosen(notes, Subject(tenant, "series", name), now))},
+        version=version_of(chosen(notes, subject, now)),
     )

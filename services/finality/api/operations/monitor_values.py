@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from finality.api.declarations.monitors import MAX_LENGTHS, MAX_METRICS, MAX_UPSTREAM
 from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.contracts.quantity import format_duration, parse_bounds
@@ -10,6 +12,7 @@ from finality.features.contracts.given import NONE, Given
 from finality.features.series.overview import Overview
 
 _MAX_METRIC_NAME = 128
+_GROUPED = re.compile(r"(?<![0-9.,])[1-9][0-9]{0,2}(,[0-9]{3})+(?![0-9,])")  # such as 1,000, as pages print it
 
 
 def checked(given: Given) -> Given:
@@ -63,7 +66,8 @@ def _bound(name: str, text: str) -> str:
     if not (0 < len(name) <= _MAX_METRIC_NAME and name.isprintable()):
         raise UsageError(f"the name of a metric must be printable text of 1 to {_MAX_METRIC_NAME} characters")
     try:
-        return text if text == NONE else parse_bounds(text).text
+        ungrouped = _GROUPED.sub(lambda number: number[0].replace(",", ""), text)
+        return text if text == NONE else parse_bounds(ungrouped).text
     except ValueError as error:
         raise UsageError(f"the bound {text[:80]!r} of the metric {name}: {str(error).removeprefix('is ')}") from None
 

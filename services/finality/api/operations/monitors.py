@@ -17,6 +17,7 @@ from finality.api.operations.caller import Caller, implements
 from finality.api.operations.contracts import store_contracts, visible_contracts
 from finality.api.operations.monitor_values import checked, upstream_series
 from finality.api.operations.series import current_overview, editor_for, series_tenant
+from finality.api.operations.versions import require_version, version_of
 from finality.calendar.compiled import is_rolling
 from finality.clock import rfc3339
 from finality.core.contracts.contract import Contract
@@ -31,8 +32,9 @@ from finality.features.alerts.audience import audience_of
 from finality.features.alerts.run_description import state_of, what_happened, what_missed
 from finality.features.alerts.time_format import written
 from finality.features.contracts.apply import differences
+from finality.features.contracts.circles import circle_faults
 from finality.features.contracts.documents import Suggestion
-from finality.features.contracts.given import NONE, Given
+from finality.features.contracts.given import NONE, Given, fault_in_words
 from finality.features.contracts.host_split import Split
 from finality.features.contracts.managed_elsewhere import management_warning, record_monitor
 from finality.features.contracts.sentences import listed, schedule_in_words
@@ -158,15 +160,19 @@ def apply_monitor(
     every: str = "",
     after: list[str] | None = None,
     after_within: str = "",
+    if_version: str | None = None,
 ) -> Monitor:
     """Store the contract and the destinations, once both are known to be valid. Repeating it changes nothing."""
     given = Given(cron, zone, deadline, grace=grace, run_time=run_time, metrics=metrics or {}, split_by=split_by)
     given = given._replace(every=every, after=None if after is None else tuple(after), after_within=after_within)
     monitor, contract, old = _plan(caller, backend, tenant, name, checked(given), notify, update, Freshness.CURRENT)
+    require_version(if_version, monitor.current_version, "someone has changed this monitor since you read it")
     if version not in ("", contract.version):
         cause = "the contract has changed since the preview" if update else "new runs have changed the proposal"
         raise UsageError(f"{cause}, so nothing was applied; review it again")
-    (stored,) = store_contracts(caller, backend, [contract], lambda fault: monitor.remarks.append(fault.render()))
+    (stored,) = store_contracts(
+        caller, backend, [contract], lambda fault: monitor.remarks.append(fault.render()), old.version if old else ""
+    )
     subject = Subject(monitor.tenant, "series", backend.notes.series.aliases.current(monitor.tenant, name))
     if monitor.notify:
         editor_for(backend, "").notify(subject, monitor.notify, backend.settings.alerts.receivers)
@@ -225,10 +231,14 @@ def _plan(
     if not is_update and existing is not None and existing.version != proposal.contract.version:
         advice = "add --update to change it" if own == [existing] else "edit that contract"
         raise UsageError(f"the series {name[:80]!r} already has the contract {existing.name}; {advice}")
+    if circles := circle_faults(proposal.contract, applied, aliases):
+        raise UsageError(fault_in_words(circles[0]))
     routing = overview.routing(tenant, name, row, contract=proposal.contract, destinations={subject: tuple(chosen)})
     routing = routing._replace(has_declined=destinations.has_declined(backend.notes.records, subject, backend.now_ns()))
     audience = [] if overview.notifies_no_one(routing) else _audience(backend, routing)
     monitor = _describe_monitor(backend, proposal, chosen, audience, has_run=row is not None)
+    stored = destinations.chosen(backend.notes.records, subject, backend.now_ns())
+    monitor.current_version = version_of((existing.version, *stored) if existing else stored)
     if edited is not None:
         _add_changes(backend, monitor, subject, edited, proposal.contract)
     return _Plan(monitor, proposal.contract, existing)

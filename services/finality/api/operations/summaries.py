@@ -7,9 +7,11 @@ from collections.abc import Mapping
 from msgspec.structs import replace
 
 from finality.api.backend.backend import Backend
+from finality.api.backend.freshness import Freshness
 from finality.api.declarations import summaries as declared
 from finality.api.operations.caller import Caller, implements
-from finality.api.operations.series import current_overview
+from finality.api.operations.series import EDITING, current_overview
+from finality.api.operations.versions import require_version, version_of
 from finality.clock import MS_PER_S, NS_PER_MS, rfc3339
 from finality.core.errors import NotFound, UsageError
 from finality.core.heartbeat_probe import SYSTEM_TENANT
@@ -50,26 +52,33 @@ def set_summary(
     every: str,
     zone: str = "UTC",
     all_jobs: bool = False,
+    if_version: str | None = None,
 ) -> SummarySchedule:
     """Store a destination's schedule. Setting the same one again changes nothing."""
     recipient = parse_destination(destination)
     subscription = Subscription(recipient, every.strip(), zone or "UTC", caller.tenant(tenant), all_jobs=all_jobs)
     subscription.check()
     require_allowed(backend.settings.alerts.receivers, subscription.tenant, [subscription.recipient])
-    stored = TEAM_SUBSCRIPTIONS.get(backend.notes.records, subscription.ident, backend.now_ns())
-    if stored is None or replace(stored, since=0) != subscription:
-        stored = replace(subscription, since=backend.now_ms())
-        backend.notes.put(TEAM_SUBSCRIPTIONS, stored.ident, stored)
+    with EDITING:
+        stored = _current(backend, subscription.ident)
+        if stored is None or replace(stored, since=0) != subscription:
+            _require_seen(if_version, stored, recipient)
+            stored = replace(subscription, since=backend.now_ms())
+            backend.notes.put(TEAM_SUBSCRIPTIONS, stored.ident, stored)
     return _schedule(backend, stored, _alerted(backend))
 
 
 @implements(declared.remove_summary)
-def remove_summary(caller: Caller, backend: Backend, tenant: str, destination: str) -> None:
+def remove_summary(
+    caller: Caller, backend: Backend, tenant: str, destination: str, if_version: str | None = None
+) -> None:
     """Delete a destination's schedule."""
     ident = f"{caller.tenant(tenant)}/{parse_destination(destination)}"
-    if TEAM_SUBSCRIPTIONS.get(backend.notes.records, ident, backend.now_ns()) is None:
-        raise NotFound(f"{ident} gets no summary; run 'finality summaries list' to list those who do")
-    backend.notes.delete(TEAM_SUBSCRIPTIONS, ident)
+    with EDITING:
+        if (stored := _current(backend, ident)) is None:
+            raise NotFound(f"{ident} gets no summary; run 'finality summaries list' to list those who do")
+        _require_seen(if_version, stored, stored.recipient)
+        backend.notes.delete(TEAM_SUBSCRIPTIONS, ident)
 
 
 @implements(declared.preview_summary)
@@ -92,6 +101,15 @@ def preview_summary(
     tenants = list(filter(caller.sees, overview.jobs.tenants() - {SYSTEM_TENANT}))
     shows_tenant = len(tenants) > 1 and subscription.spans_tenants(options.receivers)
     return SummaryPreview(text=mail_text(notification_of(summary, options.link, shows_tenant)), summary=summary)
+
+
+def _current(backend: Backend, ident: str) -> Subscription | None:
+    return TEAM_SUBSCRIPTIONS.get(backend.notes.read(Freshness.CURRENT), ident, backend.now_ns())
+
+
+def _require_seen(if_version: str | None, stored: Subscription | None, recipient: str) -> None:
+    change = f"someone has {'changed' if stored else 'removed'} the summary of {recipient} since you read it"
+    require_version(if_version, version_of(stored), change if if_version else f"{recipient} already gets a summary")
 
 
 def _subscription(caller: Caller, backend: Backend, recipient: str, tenant: str) -> Subscription:
@@ -122,6 +140,7 @@ def _schedule(backend: Backend, subscription: Subscription, alerted: set[tuple[s
     recipient = subscription.recipient
     schedule = SummarySchedule(recipient=recipient, tenant=tenant, every=subscription.every, zone=subscription.zone)
     schedule.all_jobs = subscription.all_jobs
+    schedule.version = version_of(subscription)
     if tenant and not subscription.all_jobs and (tenant, recipient) not in alerted:
         schedule.warning = f"No job sends its alerts to {recipient}, so its summary would cover nothing."
     progress = PROGRESS.get(backend.notes.records, subscription.ident, backend.now_ns())

@@ -16,11 +16,15 @@ from finality.api.documents import ActionRow, ApprovalAsked, Job, OrderRow, Reru
 from finality.api.http.auth_guard import authenticated_principal, caller_of, must_be
 from finality.api.http.error_responses import may_answer
 from finality.api.http.job_responses import job_of, order_of
+from finality.api.http.team_filter import of_team
 from finality.api.operations.actions import decide_action_request, find_action_requests
 from finality.api.operations.jobs import request_rerun
 from finality.api.routes.job import Key, visible_job
+from finality.api.routes.jobs import Word
+from finality.api.routes.series import Labels, Owner
 from finality.core.event import ORDER_LABEL
 from finality.features.actions.request_history import order_in
+from finality.features.actions.rerun_choices import would_rerun
 from finality.index.job_query import JobQuery
 from finality.index.read_index import Row
 
@@ -28,21 +32,26 @@ _APPROVALS = 500
 _RERUN_WAIT_S = 20.0  # The dashboard waits 30 s for a response.
 _RECENT = 3  # requests whose rerun is searched for by label
 Ask = Request[Any, Any, Any]
+_RerunOf = Annotated[
+    str, Parameter(description="Only actions that would rerun the job with this key.", max_length=4096)
+]
 
 
 def rerun_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """Return the routes that list actions, list a job's reruns, and request a rerun."""
 
-    @get("/actions", summary="List actions", responses=may_answer(), sync_to_thread=False)
-    def actions(request: Ask) -> list[ActionRow]:
+    @get("/actions", summary="List actions", responses=may_answer(404), sync_to_thread=True)
+    def actions(request: Ask, job: _RerunOf = "") -> list[ActionRow]:
         """Lists the actions that the executor has loaded."""
         known = backend.notes.actions
         principal = authenticated_principal(request)
+        run = visible_job(backend, principal, job)[1].run if job else None
         return [
             ActionRow(tenant=tenant, name=name, needs_approval=bool(action.approval_s))
             for tenant, own in sorted(known.tenants.items() if known else ())
-            if principal.sees(tenant)
+            if principal.sees(tenant) and (run is None or run.tenant == tenant)
             for name, action in sorted(own.items())
+            if run is None or would_rerun(name, action, run)
         ]
 
     @get("/jobs/{key:str}/reruns", summary="List a job's reruns", responses=may_answer(404), sync_to_thread=True)
@@ -71,10 +80,12 @@ def rerun_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
 def approval_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """Return the routes of `/api/v1/approvals`, which list and decide action requests that need approval."""
 
-    @get("/approvals", summary="List requests that wait for approval", responses=may_answer(), sync_to_thread=False)
-    def approvals(request: Ask) -> list[OrderRow]:
+    @get("/approvals", summary="List requests that wait for approval", responses=may_answer(), sync_to_thread=True)
+    def approvals(request: Ask, tenant: Word = "", *, owner: Owner = "", label: Labels = None) -> list[OrderRow]:
         """Lists the newest 500 action requests that a person can still approve or reject."""
         waiting = find_action_requests(caller_of(request), backend, waiting=True)
+        waiting = [(ident, done) for ident, done in waiting if tenant in ("", done.tenant)]
+        waiting = of_team(backend, waiting, lambda row: _series_of(backend, row[1].job), owner, label)
         return [order_of(*row) for row in waiting[:_APPROVALS]]
 
     @put(
@@ -96,6 +107,11 @@ def approval_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         return order_of(ident, order_in(backend.notes.records, ident, time.time_ns()) or done)
 
     return [approvals, decide_request]
+
+
+def _series_of(backend: ServedBackend, job: str) -> tuple[str, str]:
+    row = backend.runs.index.job(job)
+    return ("", "") if row is None else (row.run.tenant, row.run.group)
 
 
 def _reruns(backend: ServedBackend, job: str, row: Row) -> list[Row]:

@@ -10,6 +10,7 @@ from litestar import Request, Router, delete, get, post, put
 from litestar.exceptions import PermissionDeniedException
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import JSONBody, Parameter
+from msgspec.structs import replace
 
 from finality.api.backend.backend import Backend
 from finality.api.caller_identity import Access
@@ -30,6 +31,7 @@ _MS_PER_MINUTE = 60_000
 Ask = Request[Any, Any, Any]
 Id = Annotated[str, Parameter(max_length=200)]
 _Ended = Annotated[bool, Parameter(description=f"List the latest {MAX_ENDED} alerts that ended in the last 7 days.")]
+_IfVersion = Annotated[str | None, Parameter(description="The alert's version that was read.", max_length=100)]
 _OnlyId = Annotated[str, Parameter(description="Only the alert with this ID.", max_length=200)]
 
 
@@ -90,34 +92,34 @@ def _silence_routes(backend: Backend) -> tuple[HTTPRouteHandler, HTTPRouteHandle
 def _alert_changes(backend: Backend) -> list[HTTPRouteHandler]:
     path = "/job-alerts/{ident:str}/acknowledgement"
 
-    def alert_before_change(request: Ask, ident: str) -> JobAlert:
+    def current_alert(request: Ask, ident: str) -> JobAlert:
         caller = caller_of(request)
         caller.require_role("operator")
         return _job_alert(operations.alert_document(backend, operations.open_alert(caller, backend, ident)))
 
-    @put(path, summary="Acknowledge a job alert", responses=may_answer(403, 404, 413), sync_to_thread=True)
+    @put(path, summary="Acknowledge a job alert", responses=may_answer(403, 404, 409, 413), sync_to_thread=True)
     def acknowledge(request: Ask, ident: Id, data: JSONBody[AcknowledgementAsked]) -> JobAlert:
         """Records that the caller is handling an open alert, which stops its reminders. Requires the operator role."""
-        alert = alert_before_change(request, ident)
-        alert.acknowledged = operations.acknowledge_job_alert(caller_of(request), backend, ident, data.comment)
-        return alert
+        caller = caller_of(request)
+        taken = operations.acknowledge_job_alert(caller, backend, ident, data.comment, if_version=data.if_version)
+        return replace(current_alert(request, ident), acknowledged=taken)
 
-    @delete(path, summary="Withdraw an acknowledgement", responses=may_answer(403, 404), sync_to_thread=True)
-    def withdraw_acknowledgement(request: Ask, ident: Id) -> None:
+    @delete(path, summary="Withdraw an acknowledgement", responses=may_answer(403, 404, 409), sync_to_thread=True)
+    def withdraw_acknowledgement(request: Ask, ident: Id, if_version: _IfVersion = None) -> None:
         """Marks an open alert as unacknowledged again. Requires the operator role."""
-        operations.withdraw_acknowledgement(caller_of(request), backend, ident)
+        operations.withdraw_acknowledgement(caller_of(request), backend, ident, if_version)
 
     @post(
         "/job-alerts/{ident:str}/close",
         summary="Close a job alert",
-        responses=may_answer(403, 404, 413),
+        responses=may_answer(403, 404, 409, 413),
         status_code=202,
         sync_to_thread=True,
     )
     def close_alert(request: Ask, ident: Id, data: JSONBody[AcknowledgementAsked]) -> JobAlert:
         """Ends an alert on misses although they have not recovered. Requires the operator role."""
-        alert = alert_before_change(request, ident)
-        operations.close_job_alert(caller_of(request), backend, ident, data.comment)
+        alert = current_alert(request, ident)
+        operations.close_job_alert(caller_of(request), backend, ident, data.comment, data.if_version)
         return alert
 
     return [*with_options(acknowledge, withdraw_acknowledgement), close_alert]

@@ -24,6 +24,7 @@ from finality.api.documents import (
     Rehearsal,
     RehearsalAsked,
 )
+from finality.api.documents.contracts import ContractChange
 from finality.api.http.auth_guard import authenticated_principal, caller_of, must_be
 from finality.api.http.error_responses import may_answer
 from finality.api.http.limits import EVENTS_BODY
@@ -59,12 +60,12 @@ def contract_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         """Validates each document of a contract file, alone and against the applied contracts. Applies nothing."""
         caller = caller_of(request)
         ruling = [applied.contract for applied in visible_contracts(caller, backend)]
-        return backend.checks.run(
-            caller.tenants, partial(check_contracts, data.text, backend.settings.kubernetes.tenant_of, ruling)
-        )
+        tenant_of = backend.settings.kubernetes.tenant_of
+        call = partial(check_contracts, data.text, tenant_of, ruling, backend.notes.aliases())
+        return backend.checks.run(caller.tenants, call)
 
-    @put("/contracts", summary="Apply a contract", responses=may_answer(403, 413), sync_to_thread=True)
-    def apply(request: Request[Any, Any, Any], data: JSONBody[ContractText]) -> ContractRow:
+    @put("/contracts", summary="Apply a contract", responses=may_answer(403, 409, 413), sync_to_thread=True)
+    def apply(request: Request[Any, Any, Any], data: JSONBody[ContractChange]) -> ContractRow:
         """Applies a new version of a contract to jobs that start from now on. Requires the operator role."""
         principal = authenticated_principal(request)
         must_be(principal, "operator")
@@ -74,7 +75,7 @@ def contract_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
                 f"{principal.name} does not have permission to apply contracts for tenant {contract.tenant}"
             )
         warnings: list[Fault] = []
-        (stored,) = store_contracts(caller_of(request), backend, [contract], warnings.append)
+        (stored,) = store_contracts(caller_of(request), backend, [contract], warnings.append, data.if_version)
         return _with_last_selected(backend, [_row(Applied(contract, stored.place[1]), warnings)])[0]
 
     return [*with_options(contracts, apply), check, *_dry_run_routes(backend)]

@@ -1,4 +1,4 @@
-"""The route that lists which optional pages and fields the dashboard should show."""
+"""The routes that list which optional pages, fields and tenants the dashboard should show."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from finality.core.heartbeat_probe import SYSTEM_TENANT
 
 
 def navigation_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """Return the route `/api/v1/features`, which lists the optional features in use."""
+    """Return the routes `/api/v1/features` and `/api/v1/tenants`."""
 
     @lru_cache(1)
     def has_drills(minute: int) -> bool:
@@ -43,4 +43,13 @@ def navigation_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         }
         return [name for name, is_used in used.items() if is_used]
 
-    return [list_features]
+    @get("/tenants", summary="List tenants", responses=may_answer(), sync_to_thread=True)
+    def list_tenants(request: Request[Any, Any, Any]) -> list[str]:
+        """Lists the caller's tenants. For all tenants, it lists those with runs, contracts or an allow list."""
+        if (own := authenticated_principal(request).tenants) is not None:
+            return sorted(own)
+        used = {*backend.runs.index.tenants(), *(tenant for tenant, _ in backend.contracts.as_set())}
+        used.update(tenant for receiver in backend.settings.alerts.receivers.values() for tenant in receiver.allow)
+        return sorted(used - {SYSTEM_TENANT}) or ["default"]
+
+    return [list_features, list_tenants]

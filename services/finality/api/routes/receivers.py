@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Mapping
+from functools import partial
 from math import ceil
 from threading import Lock
 from typing import Any
@@ -15,6 +16,7 @@ from msgspec.structs import replace
 from finality.api.access.authenticator import Gate
 from finality.api.caller_identity import Principal
 from finality.api.documents.settings import (
+    DestinationReceiver,
     LastDelivery,
     ReceiverAnswer,
     ReceiverList,
@@ -27,13 +29,22 @@ from finality.api.http.error_responses import may_answer
 from finality.api.http.tenant_concurrency_limit import SharedSlots
 from finality.api.http.timestamps import time_of_ms
 from finality.core.errors import UsageError
-from finality.features.alerts.tenant_receivers import RECEIVER_TESTS, ReceiverTest, deliveries_of, routable
+from finality.features.alerts.tenant_receivers import (
+    RECEIVER_TESTS,
+    Attempt,
+    ReceiverTest,
+    attempts_of,
+    explained,
+    routable,
+)
 from finality.features.alerts.try_receivers import require_testable, try_receivers
+from finality.features.series.destinations import receiver_for
 from finality.options import AlertOptions
 
 _INTERVAL_MS = 60_000  # between a tenant's tests of one receiver
 _AT_ONCE = 4
 _Request = Request[Any, Any, Any]
+_Attempts = Mapping[tuple[str, str], list[Attempt]]
 
 
 def receiver_routes(gate: Gate, options: Callable[[], AlertOptions]) -> Router:
@@ -77,16 +88,13 @@ def receiver_routes(gate: Gate, options: Callable[[], AlertOptions]) -> Router:
 
 
 def _listing(gate: Gate, options: AlertOptions, principal: Principal) -> ReceiverList:
-    deliveries = deliveries_of(gate.notes.records, principal.sees, gate.now())
-    tests = {
-        test.receiver: LastDelivery(time_of_ms(test.at), test.accepted)
-        for test in sorted(RECEIVER_TESTS.all(gate.notes.records, gate.now()).values(), key=lambda test: test.at)
-        if test.accepted is not None and principal.sees(test.tenant)
-    }
+    attempts = attempts_of(gate.notes.records, principal.sees, gate.now())
+    stored_tests = RECEIVER_TESTS.all(gate.notes.records, gate.now()).values()
+    tests = [test for test in stored_tests if test.accepted is not None and principal.sees(test.tenant)]
     rows = []
     for name, receiver in routable(options, principal.tenants).items():
         is_own = all(map(principal.sees, receiver.tenants or ("",)))
-        last = deliveries.last.get(name)
+        own = [one for (_, recipient), found in attempts.items() if recipient == name for one in found]
         row = ReceiverRow(
             name=name,
             kind=receiver.kind,
@@ -95,19 +103,51 @@ def _listing(gate: Gate, options: AlertOptions, principal: Principal) -> Receive
             owners=list(receiver.owners) if is_own or not receiver.owners else None,
             labels=receiver.labels if is_own or not receiver.labels else None,
             causes=list(receiver.causes),
-            last_delivery=LastDelivery(time_of_ms(last[0]), last[1]) if last else None,
-            undelivered=deliveries.undelivered[name],
-            last_test=tests.get(name),
+            last_delivery=_last_delivery(own),
+            undelivered=_undelivered(own),
+            last_test=_last_test([test for test in tests if test.receiver == name]),
         )
         rows.append(row)
-    allowed = {
-        f"@{entry}" if receiver.kind == "email" else entry
-        for receiver in options.receivers.values()
-        for tenant, entries in receiver.allow.items()
-        if principal.sees(tenant)
-        for entry in entries
-    }
-    return ReceiverList(rows, sorted(allowed))
+    for_teams = list(_destination_receivers(options, principal, attempts, tests))
+    entries = {entry for row in for_teams for entries in row.allowed.values() for entry in entries}
+    return ReceiverList(rows, sorted(entries), for_teams)
+
+
+def _destination_receivers(
+    options: AlertOptions, principal: Principal, attempts: _Attempts, tests: list[ReceiverTest]
+) -> Iterator[DestinationReceiver]:
+    through = partial(receiver_for, options.receivers)
+    for name, receiver in options.receivers.items():
+        prefix = "@" if receiver.kind == "email" else ""
+        entries = {
+            tenant: [prefix + entry for entry in allowed]
+            for tenant, allowed in sorted(receiver.allow.items())
+            if allowed and principal.sees(tenant)
+        }
+        if entries:
+            own = [one for place, found in attempts.items() if through(*place) == name for one in found]
+            yield DestinationReceiver(
+                name=name,
+                kind=receiver.kind,
+                allowed=entries,
+                last_delivery=_last_delivery(own),
+                undelivered=_undelivered(own),
+                last_test=_last_test([test for test in tests if through(test.tenant, test.receiver) == name]),
+            )
+
+
+def _last_delivery(attempts: list[Attempt]) -> LastDelivery | None:
+    last = max(attempts, default=None)
+    return last and LastDelivery(time_of_ms(last.at), not last.fault, last.fault and explained(last.fault))
+
+
+def _undelivered(attempts: list[Attempt]) -> int:
+    return sum(1 for attempt in attempts if attempt.fault and attempt.is_owed)
+
+
+def _last_test(tests: list[ReceiverTest]) -> LastDelivery | None:
+    last = max(tests, key=lambda test: test.at, default=None)
+    return None if last is None else LastDelivery(time_of_ms(last.at), bool(last.accepted))
 
 
 def _start(gate: Gate, tenant: str, name: str, principal: Principal) -> ReceiverTest:

@@ -17,8 +17,9 @@ from finality.api.http.error_responses import may_answer
 from finality.api.http.limits import LETTERS
 from finality.api.http.site_responses import alerts_of, partition_of_row, sites_for, takeovers_for
 from finality.api.http.timestamps import time_of_ms
-from finality.api.operations.dead_letters import topic_name, visible_dead_letters
+from finality.api.operations.dead_letters import jobs_of, topic_name, visible_dead_letters
 from finality.api.operations.site import show_site_status
+from finality.core.results.dead_letter import ways_out
 
 Ask = Request[Any, Any, Any]
 
@@ -61,6 +62,8 @@ def site_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
                 code=letter.code,
                 detail=letter.fault["detail"],
                 at=time_of_ms(letter.at),
+                job=next(iter(jobs_of(letter, topics)), ""),
+                needs_repair=bool(ways_out(letter)),
             )
             for letter in islice(letters, LETTERS)
         ]

@@ -234,7 +234,7 @@ class Check:
     def _text(self, kind: inspect.StrType, extra: dict[str, Any], value: Any, place: Place) -> Any:
         language = extra.get("is", "")
         if not isinstance(value, str):
-            return self._fault(place, f"{_shown(value)} is not a string", _quoted(language, value))
+            return self._fault(place, f"{_shown(value)} is not a string", _quoted(kind, extra, value))
         if kind.max_length is not None and len(value) > kind.max_length:
             return self._fault(place, f"is {len(value)} characters long", f"use at most {kind.max_length}")
         if language:
@@ -404,9 +404,12 @@ def _example(kind: inspect.Type, name: str) -> str:
     return f"add {name}: …"
 
 
-def _quoted(language: str, value: Any) -> str:
+def _quoted(kind: inspect.StrType, extra: dict[str, Any], value: Any) -> str:
+    language = extra.get("is", "")
     if isinstance(value, (dict, list)):
         return "write a single string"
+    if kind.pattern and "hint" in extra and not re.fullmatch(kind.pattern, _shown(value)):
+        return f"use {extra['hint']}"  # Quotes would not help.
     if language == "bound":
         return f"add a comparator and quotes, as in '>= {_shown(value)}'"
     if (

@@ -7,6 +7,7 @@ large for one dead letter is split over several, in order. A replayed record car
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
@@ -14,8 +15,8 @@ import msgspec
 
 from finality.core.errors import Rejected
 from finality.core.event import decode_event, encode_event
-from finality.core.job_key import is_job_key
-from finality.core.records import FAULT, RAW, SOURCE, Headers, Record, SourceMark, decode_source
+from finality.core.job_key import MAX_KEY_BYTES, is_job_key
+from finality.core.records import FAULT, PART, RAW, SOURCE, Headers, Record, SourceMark, decode_source
 from finality.core.results.output_headers import MARK_TYPE
 from finality.core.results.output_record import index_of
 
@@ -41,6 +42,7 @@ _REMEDIES: Mapping[str, str] = {
     "UNKNOWN_FORMAT": "no source recognises its format; replay it with --source, or see 'finality sources suggest'",
 }
 _FINAL = frozenset({"BEYOND_MEMORY", "LEASE_REFUSED", "NO_LEASE"})  # A replay of these would change nothing.
+_JOB_FIELD = re.compile(rb'"job"\s*:\s*"((?:[^"\\/]{1,512}/){4}[^"\\/]{1,512})"')
 _OPTIONS: Mapping[str, str] = {"UNKNOWN_FORMAT": " --source SOURCE"}
 
 
@@ -111,6 +113,29 @@ def _origin(header: bytes | None) -> SourceOffset | None:
     except Rejected:
         return None
     return SourceOffset(mark.topic, mark.partition, mark.at.offset)
+
+
+def named_jobs(letter: Letter, is_canonical: bool) -> list[str]:
+    """Return the job keys that a dead letter names. They may be malformed, but each starts with a tenant.
+
+    Unless the fold has recorded the job, these are the record's own key, and the `job` fields of a canonical event. A
+    part of a split record shows too little of it, so only the key counts there.
+    """
+    if letter.job:
+        return [letter.job]
+    headers = dict(letter.headers)
+    fields = _job_fields(letter.value) if is_canonical and PART not in headers else []
+    return [key for key in ((headers.get(FAULT + "job") or b"").decode("utf-8", "replace"), *fields) if "/" in key]
+
+
+def _job_fields(value: bytes) -> list[str]:
+    """Return an event's job key. If the JSON is broken, return each text that looks like one."""
+    try:
+        event = msgspec.json.decode(value)
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
+        return [key.decode("utf-8", "replace") for key in _JOB_FIELD.findall(value)]
+    job = event.get("job") if isinstance(event, dict) else None
+    return [job[:MAX_KEY_BYTES]] if isinstance(job, str) else []
 
 
 def raw_headers(headers: Headers) -> Headers:

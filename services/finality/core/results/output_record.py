@@ -9,7 +9,7 @@
 | `fn-active-site`, `fn-continues-after` | takeover fillers only: the new site, and the last index before the takeover |
 | `fn-entry` | dead letters only: the entry, because the value holds the rejected raw bytes |
 | `fn-src`, `fn-raw-NAME` | dead letters only: the record's source coordinates and its original headers |
-| `fn-fault-NAME` | dead letters only: `field`, `found`, `wanted` and the one-line `detail`, if known |
+| `fn-fault-NAME` | dead letters only: `field`, `found`, `wanted`, `job` and the one-line `detail`, if known |
 | `fn-part` | dead letters only: `K/N` if a large record was split; the parts in order are its bytes |
 
 An ID consists of the stream, the partition and the index. After a forced failover, two sites can give one index to

@@ -37,6 +37,7 @@ from finality.features.actions.action_file import Action
 from finality.features.actions.action_request import Order, read_order
 from finality.features.actions.http_client import Away, InDoubt
 from finality.features.actions.known_actions import KnownAction, KnownActions
+from finality.features.actions.placeholders import missing_names
 from finality.features.actions.rate_limits import Limits
 from finality.features.actions.request_history import Approval, Done, State
 from finality.features.actions.request_store import ExecutorState
@@ -486,6 +487,12 @@ def _known(actions: Mapping[tuple[str, str], Action]) -> KnownActions:
     for (tenant, name), action in actions.items():
         names = work_names(action.spec) if action.spec.rerun is None else None
         is_fixed = names is not None and not any("${" in text for text in names)
-        known = KnownAction(action.approval_ns // 10**9, action.spec.rerun is not False, names if is_fixed else None)
-        tenants.setdefault(tenant, {})[name] = known
+        tenants.setdefault(tenant, {})[name] = KnownAction(
+            approval_s=action.approval_ns // 10**9,
+            rerun=action.spec.rerun is not False,
+            work_names=names if is_fixed else None,
+            work_templates=None if is_fixed else names,
+            scope=action.spec.scope or {},
+            needs=missing_names(action.texts, {}),
+        )
     return KnownActions(tenants)

@@ -28,11 +28,16 @@ class KnownAction(msgspec.Struct, frozen=True, omit_defaults=True):
 
     `approval_s` is how long a request waits for approval, or 0 if it needs none. `rerun` is whether it can start a
     rerun. If `work_names` is set, it does so only for the runs that have one of these names; see `same_work`.
+    `work_templates` takes its place if the names have placeholders. `scope` is that of the action, and `needs` lists
+    the placeholders for which a job must have a value.
     """
 
     approval_s: int = 0
     rerun: bool = True
     work_names: list[str] | None = None
+    work_templates: list[str] | None = None
+    scope: dict[str, tuple[str, ...]] = {}
+    needs: list[str] = []
 
 
 class KnownActions(msgspec.Struct, frozen=True):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from fnmatch import fnmatchcase
 
 from finality.features.actions.action_file import Action, Argo, Kubernetes, LocalCommand, Slurm
@@ -23,15 +23,21 @@ def scope_warning(action: Action) -> str:
     )
 
 
+def outside_scope(scope: Mapping[str, Sequence[str]], values: Mapping[str, str]) -> str:
+    """Return the first placeholder whose value the scope does not permit, or ""."""
+    for name, patterns in scope.items():
+        if not any(fnmatchcase(values.get(name, ""), pattern) for pattern in patterns):
+            return name
+    return ""
+
+
 def check_values(action: Action, values: Mapping[str, str], owners: NamespaceOwners) -> None:
     """Raise `Refused` if the action must not run with these values."""
-    for name, patterns in (action.spec.scope or {}).items():
-        value = values.get(name, "")
-        if not any(fnmatchcase(value, pattern) for pattern in patterns):
-            raise Refused(
-                f"${{{name}}} is {_quoted(value)}, which is outside the action's scope; "
-                "add it to spec.scope if the action may use it"
-            )
+    if name := outside_scope(action.spec.scope or {}, values):
+        raise Refused(
+            f"${{{name}}} is {_quoted(values.get(name, ''))}, which is outside the action's scope; "
+            "add it to spec.scope if the action may use it"
+        )
     if action.spec.scope is None:
         _check_namespace(action, values, owners)
     _check_arguments(action, values)

@@ -6,21 +6,26 @@ import msgspec
 
 from finality.clock import rfc3339
 from finality.core.note_collections import Collection, Expiry
+from finality.features.alerts.alert_state import StoredAlert
 from finality.site.audit.stored_changes import audited_as
 
 
 class Acknowledgement(msgspec.Struct, frozen=True):
-    """An acknowledgement. `opened` is when the alert opened, and `at` when it was acknowledged, both in ms UTC."""
+    """An acknowledgement. `opened` is when the alert opened, and `at` when it was acknowledged, both in ms UTC.
+
+    `additions` is the alert's value at that time.
+    """
 
     opened: int
     owner: str
     at: int
     comment: str = ""
     tenant: str = ""
+    additions: int = 0
 
-    def covers(self, opened: int) -> bool:
-        """Whether the acknowledgement applies to an alert that opened at `opened`. A reopened alert needs a new one."""
-        return opened == self.opened
+    def covers(self, alert: StoredAlert) -> bool:
+        """Whether it still applies. An alert needs a new one after it has reopened, or gained another problem."""
+        return (alert.opened, alert.additions) == (self.opened, self.additions)
 
 
 ACKNOWLEDGEMENTS = Collection(

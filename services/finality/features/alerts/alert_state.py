@@ -225,6 +225,7 @@ class StoredAlert(msgspec.Struct, omit_defaults=True):
     profile: Profile = NO_PROFILE  # Silences and filters select the alert by this.
     root_profile: Profile | None = None  # It is set if the root has another owner or runbook than `profile`.
     resumed: int = 0  # When delivery began again, if a stop of the site outlasted the time for retries.
+    additions: int = 0  # How often a further series has joined with a problem of its own. That ends an acknowledgement.
     restored: int = 0  # When it was restored from an archive. The old site may have used the IDs of its next messages.
 
     def copy(self) -> StoredAlert:

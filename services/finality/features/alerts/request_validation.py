@@ -18,19 +18,19 @@ _LATEST_MS = 253_370_764_800_000  # the start of the year 9999
 _WEEK_MS = 7 * 86_400_000
 
 
-def closing_of(row: Listed, comment: str) -> Closing:
+def closing_of(row: Listed, comment: str, by: str = "") -> Closing:
     """The request to close an alert. Raises `UsageError` if it cannot be closed."""
     if not row.is_closable:
         raise UsageError(f"this {row.alert.cause} alert ends when its condition is over; silence it instead")
     if len(comment) > _LONGEST or not comment.isprintable():
         raise UsageError(f"the comment must have at most {_LONGEST} printable characters")
-    return Closing(row.alert.tenant, row.alert.opened, comment)
+    return Closing(row.alert.tenant, row.alert.opened, comment, by)
 
 
 def check_silence(silence: Silence, now_ms: int) -> None:
     """Raise `UsageError` with the reason if the silence is invalid."""
     for name, text in (("reason", silence.reason), ("owner", silence.owner), ("contract", silence.contract)):
-        if not text or not text.isprintable() or len(text) > _LONGEST:
+        if not text.strip() or not text.isprintable() or len(text) > _LONGEST:
             raise UsageError(f"the {name} of a silence must have 1 to {_LONGEST} printable characters")
     check_tenant(silence.tenant, "the silence")
     if max(map(len, (silence.tenant, silence.every, silence.zone))) > _LONGEST:

@@ -461,7 +461,7 @@ class Alerting:
         handled = {
             ident
             for ident, alert in alerts.items()
-            if alert.remind and ((alert.id in known and known[alert.id].covers(alert.opened)) or is_dropped(ident))
+            if alert.remind and ((alert.id in known and known[alert.id].covers(alert)) or is_dropped(ident))
         }
 
         def current(ident: str, notification: AlertNotification) -> AlertNotification:

@@ -7,8 +7,10 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from finality.core.note_collections import Index
 from finality.core.notes import Notes
 from finality.features.alerts.acknowledgements import ACKNOWLEDGEMENTS
+from finality.features.alerts.alert_state import ALERTS
 from finality.features.alerts.http_post import Answer
 from finality.features.alerts.rate_limited_sender import Channel, retry_pause_ms
 from finality.features.alerts.receivers.interface import DeliveryResult
@@ -18,6 +20,8 @@ from finality.features.redaction.records import REDACTIONS
 from finality.features.series.destinations import receiver_for
 from finality.options import ReceiverOptions
 from finality.runtime.service_log import SERVICE_LOG
+
+_OPEN_BY_ID = Index(ALERTS, lambda alert: alert.id if alert.is_open else None)
 
 
 class _Edit(NamedTuple):
@@ -38,6 +42,7 @@ class MessageEditor:
         self._options = options
         self._bot = bot
         self._notes = notes
+        _OPEN_BY_ID.attach(notes)
         self._revision = -1
         self._due: deque[str] = deque()
         self._edit: _Edit | None = None
@@ -63,7 +68,7 @@ class MessageEditor:
         self._revision = -1
 
     def _next_edit(self, now_ms: int) -> _Edit | None:
-        revision = sum(kind.changes(self._notes) for kind in (MESSAGES, ACKNOWLEDGEMENTS, REDACTIONS))
+        revision = sum(kind.changes(self._notes) for kind in (MESSAGES, ACKNOWLEDGEMENTS, ALERTS, REDACTIONS))
         if not self._due and revision != self._revision:
             self._revision = revision
             self._due.extend(key for key in MESSAGES.all(self._notes, now_ms * 10**6) if self._needed(key, now_ms))
@@ -87,9 +92,16 @@ class MessageEditor:
         if not self._is_allowed(before):  # The channel gets no more news, but redacted text must not stay in it.
             return None if after.card == before.card else _Edit(key, before, after)
         if before.is_open:
-            known = ACKNOWLEDGEMENTS.get(self._notes, before.alert, now_ms * 10**6)
-            after = replace(after, acknowledged_by=known.owner if known and known.covers(before.opened) else "")
+            after = replace(after, acknowledged_by=self._acknowledged_by(before, now_ms * 10**6))
         return None if after == before else _Edit(key, before, after)
+
+    def _acknowledged_by(self, message: LiveMessage, now_ns: int) -> str:
+        """An alert that has ended stays as it is shown, until its message has the ending."""
+        alert = next(iter(_OPEN_BY_ID.get(self._notes, message.alert, now_ns).values()), None)
+        if alert is None:
+            return message.acknowledged_by
+        known = ACKNOWLEDGEMENTS.get(self._notes, message.alert, now_ns)
+        return known.owner if known and known.opened == message.opened and known.covers(alert) else ""
 
     def _is_allowed(self, message: LiveMessage) -> bool:
         is_destination = receiver_for({self._name: self._options}, message.tenant, message.channel)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
 from typing import NamedTuple
 
@@ -51,15 +51,15 @@ RECEIVER_TESTS = Collection(
 )
 
 
-class Deliveries(NamedTuple):
-    """Delivery results by receiver.
+class Attempt(NamedTuple):
+    """The last attempt to deliver an alert to one recipient. `fault` is "" if it was accepted.
 
-    `last` has the time of each receiver's last response and whether it accepted the message. `undelivered` counts the
-    open alerts that could not be delivered to it.
+    `is_owed` means that the alert is open, or that its message will be tried again.
     """
 
-    last: dict[str, tuple[int, bool]]
-    undelivered: Counter[str]
+    at: int
+    fault: str
+    is_owed: bool
 
 
 def routable(options: AlertOptions, tenants: frozenset[str] | None) -> dict[str, ReceiverOptions]:
@@ -88,18 +88,14 @@ def destination_problems(
     receivers: Mapping[str, ReceiverOptions], tenant: str, destinations: Iterable[str], notes: Notes, now_ns: int
 ) -> dict[str, str]:
     """Return for each destination why it gets no messages, or ""."""
-    alerts = [alert for alert in ALERTS.all(notes, now_ns).values() if alert.tenant == tenant]
+    attempts = attempts_of(notes, lambda other: other == tenant, now_ns)
 
     def problem(name: str) -> str:
         if not receivers:
             return "The configuration in use has no alert receivers, so this destination cannot be checked."
         if not receiver_for(receivers, tenant, name):
             return "The site no longer allows this destination, so it gets no messages."
-        results = [
-            (alert.deliveries[name].at if name in alert.deliveries else now_ns // 10**6, alert.faults.get(name, ""))
-            for alert in alerts
-            if name in alert.deliveries or name in alert.faults
-        ]
+        results = [(attempt.at, attempt.fault) for attempt in attempts.get((tenant, name), ())]
         test = RECEIVER_TESTS.get(notes, f"{tenant}/{name}", now_ns)
         results += [(test.at, "")] if test is not None and test.accepted else []
         _, fault = max(results, default=(0, ""))
@@ -108,13 +104,20 @@ def destination_problems(
     return {name: problem(name) for name in destinations}
 
 
-def deliveries_of(notes: Notes, sees: Callable[[str], bool], now_ns: int) -> Deliveries:
-    """Summarize the delivery results of the stored alerts of the tenants that `sees` selects."""
-    found = Deliveries({}, Counter())
+def attempts_of(notes: Notes, sees: Callable[[str], bool], now_ns: int) -> dict[tuple[str, str], list[Attempt]]:
+    """Return the last attempt for each stored alert of the tenants that `sees` selects, by tenant and recipient.
+
+    Retries are not stored, so a message that is still being tried has the time of its alert's latest news.
+    """
+    found = defaultdict[tuple[str, str], list[Attempt]](list)
     for alert in ALERTS.all(notes, now_ns).values():
-        if sees(alert.tenant):
-            found.undelivered.update(list(alert.faults) if alert.is_open else ())
-            for name, told in alert.deliveries.items():
-                if told.how != "doubtful":
-                    found.last[name] = max(found.last.get(name, (0, False)), (told.at, told.how == "taken"))
+        for name in alert.deliveries.keys() | alert.faults.keys() if sees(alert.tenant) else ():
+            told = alert.deliveries.get(name)
+            fault = alert.faults.get(name, "")
+            if told is not None and (told.how == "refused" or (told.how == "taken" and not fault)):
+                fault = fault or ("rejected" if told.how == "refused" else "")
+                found[alert.tenant, name].append(Attempt(told.at, fault, alert.is_open))
+            elif fault:
+                at = max(alert.opened, alert.last_added_ms, alert.ended, told.at if told else 0)
+                found[alert.tenant, name].append(Attempt(at, fault, True))
     return found

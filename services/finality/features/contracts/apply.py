@@ -8,14 +8,14 @@ from pathlib import Path
 from typing import NamedTuple
 
 import msgspec
-from msgspec.structs import replace
 
 from finality.core.contracts.contract import Contract, Fault, compile_contract
 from finality.core.contracts.contract_set import ContractSet, Place
-from finality.core.errors import UsageError
+from finality.core.errors import Conflict, UsageError
 from finality.core.log.commands import CommandRecord
 from finality.features.contracts.admission import Admission, admit
 from finality.features.contracts.files import FileContract, load, load_all, read_all
+from finality.kafka.send_command import Build
 from finality.site.active_site import give_commands
 from finality.site.audit.changes import tree_differences
 from finality.site.contract_commands import last_commands
@@ -117,11 +117,13 @@ def apply_all(
     tell: Callable[[Fault], None] = lambda fault: None,
     stored: Callable[[Stored], None] = lambda row: None,
     batch: Sequence[Contract] = (),
+    if_version: str | None = None,
 ) -> list[Stored]:
     """Like `apply_contract` for contracts with distinct names, whose commands are appended together.
 
     If one is rejected, those before it are still stored. `stored` gets each contract that the site has, so that the
-    caller knows them after an error.
+    caller knows them after an error. With `if_version`, which is meant for a single contract, it raises `Conflict`
+    unless the applied contract has that version, or unless there is none if it is "".
     """
     commands = last_commands(site)
     done = dict[int, Stored]()
@@ -139,13 +141,15 @@ def apply_all(
             note(index, (commands[key].epoch, commands[key].number), False)
             continue
         try:
+            _require_version(site, key, if_version, contract.version)
             for fault in admission.admit(contract):
                 tell(fault)
         except UsageError as error:
             refusal = error
             break
         new.append(index)
-    store_contracts(site, [contracts[index] for index in new], lambda at, place: note(new[at], place, True))
+    changed = [contracts[index] for index in new]
+    store_contracts(site, changed, lambda at, place: note(new[at], place, True), if_version)
     if refusal is not None:
         raise refusal
     return [done[index] for index in range(len(contracts))]
@@ -157,33 +161,61 @@ def store_contract(site: OpenSite, contract: Contract) -> tuple[int, int]:
 
 
 def store_contracts(
-    site: OpenSite, contracts: Sequence[Contract], stored: _OnStored = lambda index, place: None
+    site: OpenSite,
+    contracts: Sequence[Contract],
+    stored: _OnStored = lambda index, place: None,
+    if_version: str | None = None,
 ) -> list[tuple[int, int]]:
     """Append the commands for admitted contracts with distinct names, and return their epochs and numbers."""
-    return _give(site, [CommandRecord(0, 0, "contract", msgspec.Raw(one.document)) for one in contracts], stored)
+
+    def build(contract: Contract, epoch: int, number: int) -> CommandRecord:
+        _require_version(site, (contract.tenant, contract.name), if_version, contract.version)
+        return CommandRecord(epoch, number, "contract", msgspec.Raw(contract.document))
+
+    return _give(site, [partial(build, contract) for contract in contracts], stored)
 
 
 def remove_contracts(
-    site: OpenSite, keys: Sequence[Place], stored: _OnStored = lambda index, place: None
+    site: OpenSite, keys: Sequence[Place], stored: _OnStored = lambda index, place: None, if_version: str | None = None
 ) -> list[tuple[int, int]]:
     """Append the commands that remove contracts. Open jobs keep the version they have."""
-    return _give(site, [CommandRecord(0, 0, "contract-delete", tenant=key[0], name=key[1]) for key in keys], stored)
+
+    def build(key: Place, epoch: int, number: int) -> CommandRecord:
+        _require_version(site, key, if_version, "")
+        return CommandRecord(epoch, number, "contract-delete", tenant=key[0], name=key[1])
+
+    return _give(site, [partial(build, key) for key in keys], stored)
 
 
-def remove_contract(site: OpenSite, tenant: str, name: str) -> tuple[int, int]:
+def remove_contract(site: OpenSite, tenant: str, name: str, if_version: str | None = None) -> tuple[int, int]:
     """Append the command that removes a contract, and return its epoch and number."""
-    return remove_contracts(site, [(tenant, name)])[0]
+    return remove_contracts(site, [(tenant, name)], if_version=if_version)[0]
 
 
-def _give(site: OpenSite, commands: Sequence[CommandRecord], stored: _OnStored) -> list[tuple[int, int]]:
-    if not commands:
+def _give(site: OpenSite, builds: Sequence[Build], stored: _OnStored) -> list[tuple[int, int]]:
+    if not builds:
         return []
-    builds = [partial(_numbered, command) for command in commands]
     return [row.place for row in give_commands(site, builds, lambda index, row: stored(index, row.place))]
 
 
-def _numbered(command: CommandRecord, epoch: int, number: int) -> CommandRecord:
-    return replace(command, epoch=epoch, number=number)
+def _require_version(site: OpenSite, key: Place, if_version: str | None, new_version: str) -> None:
+    """Raise `Conflict` unless the applied contract is the one that the author has read, or already the new one.
+
+    A command is built again whenever another writer takes its number, so a check in its builder cannot be overtaken.
+    """
+    if if_version is None:
+        return
+    command = last_commands(site).get(key)
+    is_applied = command is not None and command.op == "contract"
+    version = compile_contract(bytes(command.document)).version if command and is_applied else ""
+    if version in (if_version, new_version):
+        return
+    if not if_version:
+        raise Conflict(f"the contract {key[1]} already exists, and was not replaced; edit it, or choose another name")
+    raise Conflict(
+        f"someone has {'changed' if is_applied else 'removed'} the contract {key[1]} since you read it, so nothing "
+        "was changed; review the current state, and then try again"
+    )
 
 
 def applied_contracts(site: OpenSite) -> dict[tuple[str, str], Applied]:

@@ -4,16 +4,21 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from collections.abc import Container, Iterator
+from collections.abc import Callable, Container, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from finality.core.contracts.contract import Contract
+from finality.core.contracts.contract import Contract, Fault
 from finality.core.contracts.document import API_VERSION, BUILT_IN, KIND
 from finality.core.contracts.read_yaml import load_contract
 from finality.features.contracts.admission import faults_alone
 from finality.features.contracts.sentences import Sentences, sentences_of
 from finality.features.contracts.spark_warning import HIDDEN_SPARK_FAILURE
+
+
+def _by_path(fault: Fault) -> str:
+    advice = f"; {fault.suggestion}" if fault.suggestion else ""
+    return f"its contract would not be valid: {fault.path} {fault.reason}{advice}"
 
 
 @dataclass(eq=False)
@@ -62,14 +67,11 @@ class Draft:
         comments = (*first, *self.remarks, *sentences.notices, *sentences.blind_spots)
         return "".join(f"# {comment}\n" for comment in comments) + self.document()
 
-    def load(self) -> Contract | str:
-        """The contract, or why it is not valid."""
+    def load(self, describe: Callable[[Fault], str] = _by_path) -> Contract | str:
+        """The contract, or the description of its first error."""
         contract, faults = load_contract(self.document(), self.name)
         errors = [fault for fault in (*faults, *(faults_alone(contract) if contract else ())) if not fault.warning]
-        if contract is None or errors:
-            advice = f"; {errors[0].suggestion}" if errors[0].suggestion else ""
-            return f"its contract would not be valid: {errors[0].path} {errors[0].reason}{advice}"
-        return contract
+        return describe(errors[0]) if contract is None or errors else contract
 
     def document(self) -> str:
         """The YAML without comments."""

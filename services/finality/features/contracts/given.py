@@ -5,11 +5,25 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
+from finality.core.contracts.check import Fault
 from finality.core.contracts.quantity import AND
 from finality.core.errors import UsageError
 
 NONE = "none"
 _USUAL_WITHIN = "1d"
+_FIELD_WORDS = {  # The first entry that a fault's path contains applies.
+    "after": "the upstream series",
+    "metrics": "the metric",
+    "zone": "the time zone",
+    "grace": "the grace period",
+    "every": "the interval",
+    "successEvery": "the interval",
+    "expect": "the schedule",
+    "runTime": "the longest run time",
+    "deadline": "the deadline",
+    "splitBy": "the label to split by",
+    "selector": "the name of the series",
+}
 
 
 class Given(NamedTuple):
@@ -37,6 +51,13 @@ class Given(NamedTuple):
     every: str = ""
     after: tuple[str, ...] | None = None
     after_within: str = ""
+
+
+def fault_in_words(fault: Fault) -> str:
+    """Describe a fault by the value that a user has given for a monitor, who sees no YAML."""
+    field = next((words for key, words in _FIELD_WORDS.items() if key in fault.place), fault.path)
+    metric = f" {str(fault.place[3])[:64]!r}" if fault.place[2:3] == ("metrics",) and len(fault.place) > 3 else ""
+    return f"{field}{metric} {fault.reason}" + (f"; {fault.suggestion}" if fault.suggestion else "")
 
 
 def require_schedule(spec: dict[str, Any], field: str) -> dict[str, Any]:

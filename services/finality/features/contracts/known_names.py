@@ -22,7 +22,7 @@ from finality.core.contracts.document import After, FollowedBy
 from finality.core.errors import FinalityError
 from finality.core.note_collections import Collection
 from finality.core.notes import Notes
-from finality.core.series_aliases import RENAMES, aliases_of
+from finality.core.series_aliases import NO_ALIASES, RENAMES, Aliases, aliases_of
 from finality.features.series.overview import named_series
 from finality.features.series.records import SHARES
 from finality.features.series.settings_lookup import Registry
@@ -79,6 +79,12 @@ def name_warnings(
     if not (contract.alerts and contract.alerts.routes) and not (terms and (terms.upstream or terms.followed_by)):
         return []
     return unknown_names(contract, others, site.context.alerts.receivers, notes or _RECENT.read(site), time.time_ns())
+
+
+def aliases_at(site: OpenSite, notes: Notes | None = None) -> Aliases:
+    """Return the former names of series from the site's notes, unless these are given or cannot be read."""
+    notes = notes or _RECENT.read(site)
+    return aliases_of(notes, time.time_ns()) if notes else NO_ALIASES
 
 
 def unknown_names(

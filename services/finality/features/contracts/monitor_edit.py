@@ -10,7 +10,15 @@ from finality.core.contracts.read_yaml import load_contract
 from finality.core.contracts.write_yaml import write_yaml
 from finality.core.errors import UsageError
 from finality.features.contracts.admission import faults_alone
-from finality.features.contracts.given import NONE, Given, require_schedule, set_after, set_bounds, set_split
+from finality.features.contracts.given import (
+    NONE,
+    Given,
+    fault_in_words,
+    require_schedule,
+    set_after,
+    set_bounds,
+    set_split,
+)
 from finality.features.contracts.schedule_terms import (
     USUAL_GRACE,
     fit_grace,
@@ -51,8 +59,7 @@ def edited(contract: Contract, given: Given, runs: Sequence[StoredRun]) -> Contr
     changed, faults = load_contract(write_yaml(tree), contract.name)
     errors = [fault for fault in (*faults, *(faults_alone(changed) if changed else ())) if not fault.warning]
     if changed is None or errors:
-        advice = f"; {errors[0].suggestion}" if errors[0].suggestion else ""
-        raise UsageError(f"the contract would not be valid: {errors[0].path} {errors[0].reason}{advice}")
+        raise UsageError(fault_in_words(errors[0]))
     return changed
 
 

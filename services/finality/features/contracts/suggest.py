@@ -22,7 +22,7 @@ from finality.features.contracts.backtest import Backtest
 from finality.features.contracts.documents import SkippedSeries, Suggestion, Suggestions
 from finality.features.contracts.draft import Draft, free_name
 from finality.features.contracts.dry_run import Rehearsal
-from finality.features.contracts.given import NONE, Given, set_after
+from finality.features.contracts.given import NONE, Given, fault_in_words, set_after
 from finality.features.contracts.host_split import Split
 from finality.features.contracts.limit_inference import quantile
 from finality.features.contracts.lineage import Lineage
@@ -121,7 +121,7 @@ def propose_contract(
     set_after(draft.spec, given)
     if given.after:
         draft.remark(_WITHOUT_OTHER_SERIES)
-    contract = draft.load()
+    contract = draft.load(fault_in_words)
     if isinstance(contract, str):
         raise UsageError(f"{series[:64]!r} cannot be monitored, because {contract}")
     (suggestion,) = _counted([draft], rehearsal)

@@ -127,7 +127,7 @@ class Plan:
         steps = {(step.tenant, step.name): step for step in self._changes("contract")}
         final = {key: document for key, document in self._known.items() if key not in steps}
         final |= {key: contract.document for key, contract in self._documents.contracts.items()}
-        admission = Admission(self._site, final, notes=self._notes)
+        admission = Admission(self._site, final, notes=self._notes, stored=self._known)
         for key in sorted(steps.keys() & final.keys()):
             try:
                 self.warnings += [fault.render() for fault in admission.admit(self._documents.contracts[key])]

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Sequence
 
 import orjson
 
 from finality.core.contracts.contract import Contract, contract_of_tree
 from finality.core.errors import UsageError
 from finality.features.contracts.admission import faults_alone, faults_beside
+from finality.features.contracts.circles import circle_faults
 from finality.features.kubernetes.client import JsonObject
 from finality.options import KubernetesOptions
 from finality.sources.declared.document import SourceDocument, decode_document
@@ -28,11 +29,11 @@ def tree_of_resource(resource: JsonObject, options: KubernetesOptions) -> JsonOb
     }
 
 
-def checked_contract(tree: JsonObject, others: Iterable[Contract]) -> tuple[Contract, list[str]]:
+def checked_contract(tree: JsonObject, others: Sequence[Contract]) -> tuple[Contract, list[str]]:
     """The contract and its warnings, as `finality contracts check` finds them. Raises `UsageError` with its faults."""
     contract, faults = contract_of_tree(tree, limit_cost=True)
     if contract is not None:
-        faults = [*faults, *faults_alone(contract), *faults_beside(contract, others)]
+        faults = [*faults, *faults_alone(contract), *faults_beside(contract, others), *circle_faults(contract, others)]
     errors = [fault.render() for fault in faults if not fault.warning]
     if errors or contract is None:
         raise UsageError(" | ".join(errors[:_SHOWN]))

@@ -129,7 +129,8 @@ class Destinations(msgspec.Struct, kw_only=True):
     """The destinations that get the alerts of a series or a contract, in addition to the matching receivers.
 
     `allowed_channels` and `allowed_domains` limit the destinations that the tenant may choose. For a contract,
-    `of_series` has the destinations that its series have of their own.
+    `of_series` has the destinations that its series have of their own. `version` changes with those that are set
+    directly on the series or the contract.
     """
 
     tenant: str
@@ -137,6 +138,19 @@ class Destinations(msgspec.Struct, kw_only=True):
     allowed_channels: list[str]
     allowed_domains: list[str]
     of_series: dict[str, list[str]] = {}
+    version: str = ""
+
+
+class DeletedSeries(msgspec.Struct, kw_only=True):
+    """A deleted series, with who deleted it, when and why. `is_restorable` is whether that can be undone."""
+
+    tenant: str
+    name: str
+    former_names: list[str]
+    by: str
+    at: str
+    reason: str
+    is_restorable: bool
 
 
 class DestinationTest(msgspec.Struct):

@@ -92,6 +92,7 @@ class SummarySchedule(msgspec.Struct, kw_only=True):
 
     `last` is the end of the latest period that it has answered for. `problem` says why it lacks a summary, if it does.
     `all_jobs` means that the summary covers the whole tenant. `warning` says why it would cover nothing, if it would.
+    `version` changes with the schedule.
     """
 
     recipient: str
@@ -102,3 +103,4 @@ class SummarySchedule(msgspec.Struct, kw_only=True):
     last: str = ""
     problem: str = ""
     warning: str = ""
+    version: str = ""

@@ -34,7 +34,7 @@ FOR_OPERATORS |= {("post", "/api/v1/jobs/{key}/rerun"), ("put", "/api/v1/approva
 FOR_OPERATORS |= {("post", "/api/v1/claims"), ("delete", "/api/v1/claims/{claim_id}")}
 FOR_OPERATORS |= {("post", "/v1/policy/elastic"), ("delete", "/v1/policy/elastic/{policy_id}")}
 LINEAGE = {("post", "/api/v1/lineage"), ("post", "/api/v1/lineage/batch")}
-FOR_OPERATORS |= LINEAGE
+FOR_OPERATORS |= LINEAGE | {("post", "/api/v1/dead-letters/corrections/{source}")}
 ENDLESS = "/api/v1/events/stream"
 JOB = "acme/canonical/nightly/training/churn-0309"
 

@@ -62,7 +62,11 @@ def test_a_receiver_that_only_serves_destinations_is_listed_by_what_the_tenant_m
         "bot": ReceiverOptions(kind="slack", allow={"acme": ("#data",), "umbra": ("#secret",)}),
         "mail": ReceiverOptions(kind="email", allow={"acme": ("example.com",)}),
     }
-    assert site.ask().json() == {"receivers": [], "allowed_destinations": ["#data", "@example.com"]}
+    listing = site.ask().json()
+    assert listing["receivers"] == []
+    assert listing["allowed_destinations"] == ["#data", "@example.com"]
+    allowed = {row["name"]: row["allowed"] for row in listing["destination_receivers"]}
+    assert allowed == {"bot": {"acme": ["#data"]}, "mail": {"acme": ["@example.com"]}}
 
 
 def test_operators_list_and_only_administrators_test(site):
@@ -85,7 +89,7 @@ def test_other_tenants_and_their_receivers_stay_hidden(site):
     assert site.server.requests == 0
 
 
-@pytest.mark.parametrize(("status", "accepted", "undelivered"), [(0, True, 0), (400, False, 1), (503, None, 1)])
+@pytest.mark.parametrize(("status", "accepted", "undelivered"), [(0, True, 0), (400, False, 1), (503, False, 1)])
 def test_the_last_delivery_is_that_of_the_callers_tenant(site, status, accepted, undelivered):
     site.alerts.restart(kind="slack", key="")  # A webhook is retried after any status, so it never rejects a message.
     site.kept.notes = site.alerts.kept.notes

@@ -80,7 +80,8 @@ def test_an_incident_edits_one_message_and_posts_updates_in_its_thread(case, res
     case.run(MINUTE, 5_000)
     (update,) = message.replies
     assert "KeyError: day" in update.text
-    assert message.colour == "blue"
+    assert message.colour == "red"  # The acknowledgement does not cover the failure of another series.
+    assert "dana" not in message.text
     assert "report" in message.text
     assert not message.text.startswith("Update")
     between()
@@ -94,7 +95,7 @@ def test_an_incident_edits_one_message_and_posts_updates_in_its_thread(case, res
     between()
     case.run(HOUR, 10 * MINUTE)
     assert case.slack.channels["#all"] == [message]
-    assert message.edits == 3
+    assert message.edits in (3, 4)  # The end of the acknowledgement can be an edit of its own.
     assert case.slack.throttled == 0
 
 

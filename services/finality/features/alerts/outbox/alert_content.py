@@ -49,12 +49,26 @@ def describe_alert(alert: StoredAlert, misses: Collection[Miss]) -> None:
     alert.profile = combined([miss.profile for miss in counted], digest.lead if _has_lead(alert) else None)
     is_own = not _has_lead(alert) or with_texts_of(digest.lead, alert.profile) == alert.profile
     alert.root_profile = None if is_own else replace(digest.lead, tags=())
+    alert.additions += _has_another_problem(alert, counted, len(digest.series))
     alert.affected, alert.affected_count = digest.series[:NAMED_SERIES], len(digest.series)
     if not alert.is_summary:
         alert.jobs = {short_name(miss.run.job): miss.fingerprint for miss in counted[-KNOWN:]}
         alert.more = sum(1 + miss.replaced for miss in counted) - len(alert.jobs)
         alert.since = max(miss.missed for miss in runs)
     alert.most = max(alert.most, alert.count)
+
+
+def _has_another_problem(alert: StoredAlert, misses: list[Miss], series_count: int) -> bool:
+    """Whether a series has started to fail since the alert was last described, and not as part of a known incident.
+
+    A renamed series has no new run. Beyond `NAMED_SERIES`, only a growing count shows a further series.
+    """
+    if len(alert.affected) < alert.affected_count:
+        return series_count > alert.affected_count
+    causes = (miss for miss in misses if miss.series and not miss.end_reason and miss.incident == miss.key)
+    return bool(alert.affected) and any(
+        miss.series not in alert.affected and short_name(miss.run.job) not in alert.jobs for miss in causes
+    )
 
 
 def describe_news(

@@ -69,6 +69,7 @@ class Bursts:
             alerts[key], self._summaries[kind], found.has_misses = found, key, alert.has_misses
             found.profile = alert.profile
         found.profile = combined([found.profile, alert.profile])
+        found.additions += 1
         found.last_added_ms, found.remind = now_ms, min(filter(None, (found.remind, alert.remind)), default=0)
         return found.id
 

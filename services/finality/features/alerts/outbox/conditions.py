@@ -127,6 +127,7 @@ def add_job(alert: StoredAlert, problem: Problem, now_ms: int, quiet_ms: int) ->
     if not alert.is_open:
         alert.open(alert_id(alert, problem.job, now_ms), now_ms, quiet_ms)
     job = described(problem)
+    alert.additions += bool(alert.count and job.series) and all(one.series != job.series for one in alert.worst)
     alert.remind = problem.remind_ms
     alert.profile = combined([alert.profile, problem.profile]) if alert.count else problem.profile
     alert.root = job if alert.cause in NOTICES else None

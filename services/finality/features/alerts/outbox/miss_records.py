@@ -260,6 +260,12 @@ class Closing(msgspec.Struct, frozen=True):
     tenant: str
     opened: int
     comment: str = ""
+    by: str = ""
+
+    @property
+    def text(self) -> str:
+        """A clause that says who closed the alert, and why."""
+        return f"{self.by or 'an operator'} closed it" + (f": {self.comment}" if self.comment else "")
 
 
 MISSES = Collection(
@@ -279,5 +285,8 @@ CLOSINGS = Collection(
     key="ALERT",
     about="An operator's request to close a job alert",
     expiry=after_days(30),
-    audit=audited_as("alert-closing", lambda ident, one: (one.tenant, ident, msgspec.to_builtins(one))),
+    audit=audited_as(
+        "alert-closing",
+        lambda ident, one: (one.tenant, ident, {"tenant": one.tenant, "opened": one.opened, "comment": one.comment}),
+    ),
 )
