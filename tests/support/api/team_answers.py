@@ -28,6 +28,8 @@ def team_answers(contracts, expected):
         "/tokens": TokenList([TokenRow(name, str(n), "reader", [name], _AT, "", "") for n, name in enumerate(tenants)]),
         "/receivers": ReceiverList([ReceiverRow(name=name, kind="slack", **filters, **health) for name in tenants]),
         "/series/shared": [],
+        "/series/deleted": [],
+        "/tenants": tenants,
         "/monitors/terms": Terms(
             version="",
             text="",

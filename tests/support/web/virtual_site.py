@@ -1,6 +1,7 @@
 """Serves the virtual installation of `tests/promises` to a browser: the real services, without Kafka or Redis.
 
-`POST /control` with `{"wait": SECONDS}` lets time pass, and `"outage"` first stops the API for so many seconds. It
+`POST /control` with `{"wait": SECONDS}` lets time pass, and `"outage"` first stops the API for so many seconds.
+`"statuses"` sets what receivers answer, and `"record"` is written to the canonical source topic. It
 returns the administrators' tokens, the time, the audit trail, and what the receivers, Slack and the actions got. The
 event stream stays silent, because only one thread may run.
 """
@@ -57,12 +58,13 @@ def served_virtual_site(folder, has_slack=False, has_tokens=True):
 class _Site(VirtualInstallation):
     def __init__(self, folder, has_slack, has_tokens):
         company = SimpleNamespace(seed=1, begin=int(time.time()) - 3600, faults=[], quiet="")
-        setup = Setup()
+        setup = Setup(accepts_bad_records=True)
         if has_slack:
             setup.receivers.append(SimpleNamespace(until=inf, table=lambda url: _SLACK_BOT.format(url, TOKEN)))
         self.slack = SlackWorkspace(lambda: self.wall_ns() // 10**6, "#data-oncall")
         super().__init__(company, folder, True, setup)
         self.received = []
+        self.statuses = {}
         self.streams = []
         words = ("api", "token", "add", "--role=admin", "--expires=60d")
         self.tokens = {
@@ -76,11 +78,16 @@ class _Site(VirtualInstallation):
         if "/slack/" in url:
             status, _, response = self.slack.call(url.rpartition("/")[2], headers, body)
             return status, response
+        if status := self.statuses.get(url.rpartition("/")[2]):
+            return status, b""
         if not url.endswith("/heartbeat"):
             self.received.append([url.rpartition("/")[2], json.loads(body)])
         return 200, b""
 
-    def control(self, wait, outage=0):
+    def control(self, wait, outage=0, statuses=None, record=""):
+        self.statuses = self.statuses if statuses is None else statuses
+        if record:
+            self._active.kafka.append("finality.raw.canonical", 0, None, record.encode(), ())
         if outage:
             self.begin_fault(fault := Fault("stop", "api", 0, 0))
             self.wait(outage)

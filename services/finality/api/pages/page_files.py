@@ -33,11 +33,14 @@ _TITLES = {  # The title of each path. A page's module is named after its title,
     "/drills": "Drills",
     "/contracts": "Contracts",
     "/contract": "Contract",
+    "/deleted": "Deleted series",
+    "/rejected": "Rejected records",
     "/audit": "Audit",
     "/settings": "Settings",
 }
-_MODULES = {"Runs": "jobs", "Run": "job"}
-_WITHIN = {"Run": "Runs", "Series": "Overview", "Contract": "Contracts"}  # pages without a link in the navigation
+_MODULES = {"Runs": "jobs", "Run": "job", "Deleted series": "deleted", "Rejected records": "rejected"}
+# The pages without a link in the navigation.
+_WITHIN = {"Run": "Runs", "Series": "Overview", "Deleted series": "Overview", "Contract": "Contracts"}
 _POLICY = {
     "default-src": "'none'",
     "script-src": "'self'",
@@ -90,11 +93,16 @@ def _files_in(folder: Traversable, prefix: str = "") -> Iterator[tuple[str, byte
 
 
 def _page(path: str, title: str, document: Template, prefix: str, folder: str) -> PageFile:
-    links = {f"at_{name.lower()}": "" for name in _TITLES.values()}
-    links |= {f"at_{_WITHIN.get(title, title).lower()}": f' aria-current="{"true" if title in _WITHIN else "page"}"'}
+    links = dict.fromkeys(map(_link_of, _TITLES.values()), "")
+    links |= {_link_of(_WITHIN.get(title, title)): f' aria-current="{"true" if title in _WITHIN else "page"}"'}
     module = _MODULES.get(title, title.lower())
     content = document.substitute(links, title=title, module=module, base=prefix, assets=prefix + folder)
     return PageFile(path, content.encode(), "text/html; charset=utf-8", _HEADERS | {"cache-control": "no-cache"})
+
+
+def _link_of(title: str) -> str:
+    """Return the placeholder in a page's link, which marks it as the current one."""
+    return f"at_{title.partition(' ')[0].lower()}"
 
 
 def _asset(path: str, content: bytes) -> PageFile:

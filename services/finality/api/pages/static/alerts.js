@@ -3,7 +3,7 @@
 import { alertActions, alertList, button, byImpact, causeWord, isOperator, ledByFailingRun, receiverNotice } from './shared/alerts.js'
 import { ask, askAll, pathOf, query, Refused, seriesPath } from './shared/api.js'
 import { element, heading, notice, section, table, users } from './shared/elements.js'
-import { filterForm, selectFilter, textFilter } from './shared/filters.js'
+import { filterForm, keepTeamInMenu, selectFilter, textFilter } from './shared/filters.js'
 import { hasProfile, mayCover } from './shared/profile.js'
 import { rerunActions, rerunButton } from './shared/reruns.js'
 import { run } from './shared/run.js'
@@ -15,6 +15,7 @@ const PAGE = 100
 const ENDED = 10 // The list of open alerts is followed by this many that have ended.
 const MAX_ENDED = 500 // The API returns no more.
 const KEPT = 60_000 // The ended alerts are requested again after this long, or when the open ones change.
+const CLOSING_MS = 3000
 const STATES = {
   '': ['Open', () => true],
   new: ['Unhandled', (alert) => !alert.acknowledged && !alert.silence && !alert.recovered],
@@ -68,7 +69,6 @@ function listPart({ alerts, silences, session, ended }) {
   // A search also finds the alerts that are sent as part of another one.
   const matching = alerts.filter((alert) => (!alert.merged_into || filters.text || filters.cause) && matches(alert))
   const shown = [...matching.filter(STATES[Object.hasOwn(STATES, filters.state) ? filters.state : ''][1]).sort(byImpact), ...endedIn(filters.state, matchingEnded)]
-  const scope = { ...filters, tenant: filters.tenant || (matching[0]?.tenant ?? session.tenants?.[0] ?? 'default') }
   const tools = alerts.length || silences.length || allEnded.length ? toolbar([...alerts, ...allEnded], matching, silences, matchingEnded) : null
   if (filters.state === 'ended') return [tools, endedPart(ended, matchingEnded, session)]
   return [
@@ -77,7 +77,7 @@ function listPart({ alerts, silences, session, ended }) {
     shown.length > PAGE ? element('nav', { class: 'turn', 'aria-label': 'More alerts' }, first ? element('a', { href: here() }, 'First page') : null,
       first + PAGE < shown.length ? element('a', { href: here({ from: first + PAGE }), rel: 'next' }, 'Next page') : null) : null,
     silences.length ? section('silences', 'Silences', alertList([], silences.filter((one) => mayCover(one, filters)), session) ?? element('p', {}, 'No silence matches this filter.')) : null,
-    isOperator(session) ? element('p', {}, button('silenceGroup', 'Silence by owner or label…', scope)) : null,
+    isOperator(session) ? element('p', {}, button('silenceGroup', 'Silence by owner or label…', filters)) : null,
     filters.state ? null : endedPart(ended, matchingEnded, session),
   ]
 }
@@ -108,7 +108,7 @@ function incidentPart({ alerts, silences, session, ended, actions, successor, un
   if (!found) return empty('This alert is not open, and it did not end in the last 7 days.', showAll())
   const alert = ledByFailingRun(found)
   const { root } = alert
-  const rerun = canRerun(alert) ? rerunButton(root.job, actions.filter((action) => action.tenant === alert.tenant)) : null
+  const rerun = canRerun(alert) ? rerunButton(root.job, actions) : null
   const merged = alerts.filter((one) => one.merged_into === alert.id)
   const unlisted = alert.affected_count - alert.affected.length
   const runs = alert.cause === 'NOT_JUDGED' ? [] : alert.worst.filter((job) => job.series !== alert.repaired).toSorted((one, other) => other.since.localeCompare(one.since)).map((job) =>
@@ -142,7 +142,7 @@ const draw = (data) => [
 async function endedAlerts(alerts) {
   const open = alerts.map((alert) => alert.id).join()
   if (ident && alerts.some((alert) => alert.id === ident)) return []
-  if (recent?.open !== open || Date.now() - recent.at > KEPT) {
+  if (ident || recent?.open !== open || Date.now() - recent.at > KEPT) {
     recent = { open, at: Date.now(), alerts: await orRefused(`/job-alerts${query({ ended: true, alert: ident })}`) }
   }
   return recent.alerts
@@ -160,18 +160,31 @@ async function uncheckedRunsOf(alert) {
   return alert?.cause === 'NOT_JUDGED' ? (await orRefused(`/job-alerts${query({ alert: alert.id })}`))[0]?.unchecked_runs ?? [] : []
 }
 
+const rerunChoices = (alert) => (canRerun(alert) ? orRefused(`/actions${query({ job: alert.root.job })}`) : [])
+
 async function load() {
   const [alerts, silences, session, summary] = await askAll('/job-alerts', '/silences', '/session', '/summary?broken=false')
   for (const part of [alerts, silences]) if (part instanceof Refused) throw part
   const shown = alerts.find((alert) => alert.id === ident)
-  const [ended, actions, successor, unchecked] = await Promise.all([endedAlerts(alerts), ident && isOperator(session) ? orRefused('/actions') : [],
+  const [ended, actions, successor, unchecked] = await Promise.all([endedAlerts(alerts), shown && isOperator(session) ? rerunChoices(ledByFailingRun(shown)) : [],
     successorOf(shown), uncheckedRunsOf(shown)])
   return { alerts, silences, session, summary, ended, successor, unchecked, actions: actions instanceof Refused ? [] : actions }
 }
 
 function afterRerun() {
-  document.getElementById('title').after(element('p', { class: 'notice', role: 'status' }, 'The rerun is requested. The run’s page shows its progress.'))
+  document.getElementById('requested')?.remove()
+  document.getElementById('title').after(element('p', { id: 'requested', class: 'notice', role: 'status' }, 'The rerun is requested. The run’s page shows its progress.'))
   page.reload()
 }
 
-const page = run({ load, draw, actions: { ...alertActions(() => page.reload()), ...rerunActions(afterRerun) } })
+/** The validator ends a closed alert a moment after the request, and only then is it among the ended ones. */
+function afterChange() {
+  page.reload()
+  setTimeout(() => {
+    recent = null
+    page.reload()
+  }, CLOSING_MS)
+}
+
+keepTeamInMenu()
+const page = run({ load, draw, actions: { ...alertActions(afterChange), ...rerunActions(afterRerun) } })

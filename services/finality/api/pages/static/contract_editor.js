@@ -1,7 +1,9 @@
 // The contract editor. It is placed outside the part of the page that `run` redraws, so an update never loses typed text.
 
+import { perform } from './shared/action.js'
 import { isOperator } from './shared/alerts.js'
 import { ask, contractPath, pathOf, query, Refused } from './shared/api.js'
+import { attainedPercent } from './shared/attainment.js'
 import { element, table, users } from './shared/elements.js'
 import { count, plural, time, unmet } from './shared/words.js'
 
@@ -40,7 +42,7 @@ function previewOf({ history, selected, objectives, notes }) {
     element('h3', {}, `Preview of the last ${DAYS} days`),
     element('p', {}, element('strong', { id: 'editor-verdict' }, `${plural(history.newly_missed, 'run')} would newly have a problem, ${count(history.no_longer_missed)} would no longer.`),
       selected ? ` The contract selects ${plural(selected, 'run')}.` : ' The contract selects no stored run. Check its metadata and its selector.'),
-    objectives.filter((one) => one.attained !== null).map((one) => element('p', {}, `The objective of ${one.target}% would be ${one.verdict}, with ${one.attained}%.`)),
+    objectives.filter((one) => one.attained !== null).map((one) => element('p', {}, `The objective of ${one.target}% would be ${one.verdict}, with ${attainedPercent(one)}.`)),
     codes.length ? table('Its runs and affected downstream runs', ['Outcome', '#Stored', '#Preview'],
       codes.map((code) => [code, [outcome(code), count(history.before[code] ?? 0), count(history.after[code] ?? 0)]]), 'figures') : null,
     changes.length ? table(changes.length < history.changed ? `${changes.length} of the ${count(history.changed)} runs that would change` : 'Runs that would change',
@@ -65,8 +67,8 @@ function faultList(faults, area) {
   })) : null
 }
 
-/** Adds the editor to the page, and returns the function that opens it for a contract's name and YAML text, or for a new contract
- * of a tenant. `done` is called after a contract was applied. */
+/** Adds the editor to the page, and returns the function that opens it for a contract's name, YAML text and version, or for a
+ * new contract of a tenant. `done` is called after a contract was applied. */
 export function contractEditor(done) {
   const button = (text, kind) => element('button', { type: 'button', class: kind }, text)
   const [check, apply, close] = [button('Check and preview'), button('Apply'), button('Close', 'quiet')]
@@ -74,9 +76,12 @@ export function contractEditor(done) {
   const [title, status, result] = [element('h2', { id: 'editor-title' }), element('p', { id: 'editor-status', role: 'status' }), element('div')]
   const editor = element('section', { id: 'editor', class: 'card', 'aria-labelledby': 'editor-title', hidden: true },
     title, element('label', { for: 'editor-text' }, 'Contract as YAML'), area, element('div', { class: 'buttons' }, check, apply, close), status, result)
-  const state = { saved: '', previewed: null, busy: false, opener: null }
+  const state = { saved: '', previewed: null, busy: false, opener: null, read: null, replaces: '' }
 
-  const say = (...parts) => status.replaceChildren(...element('span', {}, parts).childNodes)
+  const say = (text) => {
+    status.removeAttribute('data-phase')
+    status.replaceChildren(text)
+  }
   const show = (...parts) => result.replaceChildren(...element('div', {}, parts).childNodes)
   const enable = () => {
     for (const [one, may] of [[check, true], [apply, state.previewed === area.value]]) {
@@ -86,44 +91,69 @@ export function contractEditor(done) {
   }
   const isDirty = () => !editor.hidden && area.value !== state.saved
   const mayDiscard = () => !state.busy && (!isDirty() || confirm('Discard your changes to the contract?'))
-  const onClick = (one, work) => one.addEventListener('click', async () => {
-    if (one.hasAttribute('aria-disabled')) return
+  const onClick = (one, progress, work) => one.addEventListener('click', () => perform(one, async (showProgress) => {
     state.busy = true
     enable()
     try {
-      await work(area.value)
-    } catch (error) {
-      if (!(error instanceof Refused)) throw error
-      say(element('strong', { class: 'bad' }, users(error.detail || error.message)))
+      return element('span', {}, await work(area.value, showProgress))
     } finally {
       state.busy = false
       enable()
     }
-  })
+  }, { place: status, progress }))
 
-  onClick(check, async (text) => {
+  /** The version that applying would replace. It is '' unless the text still names the contract that was opened. */
+  const readVersion = ({ tenant, name }) => (state.read?.tenant === tenant && state.read.name === name ? state.read.version : '')
+
+  /** Shows what someone else has applied, and lets the user continue from that version after reading it. */
+  const showConflict = async ({ tenant, name }, current) => {
+    const terms = current && await ask('/monitors/terms', { method: 'POST', body: { tenant, contract: name } })
+    const accept = button(terms ? 'Replace this version with my text' : 'Add the contract again', 'quiet')
+    accept.addEventListener('click', () => {
+      state.read = { tenant, name, version: terms?.version ?? '' }
+      check.focus()
+      check.click()
+    })
+    show(terms ? [element('h3', {}, 'The version that is applied now'), element('pre', { id: 'editor-current', tabindex: '0' }, terms.text)] : null, element('p', {}, accept))
+    throw new Refused(409, terms ? 'Someone has changed this contract since you opened it. Copy what you want to keep from their version into your text.'
+      : 'Someone has removed this contract since you opened it.')
+  }
+
+  onClick(check, 'Checking…', async (text, showProgress) => {
     state.previewed = null
-    say('Checking…')
     const [found, session] = await Promise.all([ask('/contracts/check', { method: 'POST', body: { text } }), ask('/session')])
     const faults = faultList(found.flatMap((one) => one.faults), area)
     show(faults)
-    if (found.some((one) => !one.ok)) return say('The contract has errors. Correct them, and check it again.')
-    if (found.length !== 1) return say('The editor takes one contract at a time.')
-    say(`Evaluating the runs of the last ${DAYS} days…`)
+    if (found.some((one) => !one.ok)) return 'The contract has errors. Correct them, and check it again.'
+    if (found.length !== 1) return 'The editor takes one contract at a time.'
+    const [target] = found
+    const { contracts: [current] } = await ask(`/contracts/search${query({ tenant: target.tenant, name: target.name })}`)
+    state.replaces = readVersion(target)
+    if (current && !state.replaces) {
+      show(faults, element('p', {}, element('a', { href: contractPath(target.tenant, target.name) }, 'View the existing contract')))
+      throw new Refused(409, `The contract ${target.name} already exists. Choose another name, or edit it on its own page.`)
+    }
+    if (![state.replaces, target.version].includes(current?.version ?? '')) await showConflict(target, current)
+    showProgress(`Evaluating the runs of the last ${DAYS} days…`)
     show(faults, previewOf(await ask('/contracts/dry-run', { method: 'POST', body: { contract: text, history: `${DAYS}d` }, timeoutMs: TIMEOUT_MS })))
-    const { contracts: [old] } = await ask(`/contracts/search${query({ tenant: found[0].tenant, name: found[0].name })}`)
-    if (area.value !== text) return say('The text has changed since this preview. Preview it again.')
+    if (area.value !== text) return 'The text has changed since this preview. Preview it again.'
     apply.hidden = !isOperator(session)
     state.previewed = text
-    const effect = !old ? 'Apply adds the contract ' : old.version === found[0].version ? 'This is the applied version of ' : 'Apply replaces the contract '
-    return apply.hidden ? say('Only operators can apply contracts.') : say(effect, element('strong', {}, users(found[0].name)), '. Stored outcomes do not change.')
+    const effect = !current ? 'Apply adds the contract ' : current.version === target.version ? 'This is the applied version of ' : 'Apply replaces the contract '
+    return apply.hidden ? 'Only operators can apply contracts.'
+      : [effect, element('strong', {}, users(target.name)), ' in the tenant ', element('strong', {}, users(target.tenant)), '. Stored outcomes do not change.']
   })
-  onClick(apply, async (text) => {
-    const row = await ask('/contracts', { method: 'PUT', body: { text } })
-    Object.assign(state, { saved: text, previewed: null })
+  onClick(apply, 'Applying…', async (text) => {
+    const row = await ask('/contracts', { method: 'PUT', body: { text, if_version: state.replaces } }).catch((error) => {
+      if (error.status !== 409) throw error
+      state.previewed = null
+      done()
+      throw new Refused(409, 'Someone has changed this contract since your preview, so nothing was applied. Select “Check and preview” to see their change.')
+    })
+    Object.assign(state, { saved: text, previewed: null, read: { tenant: row.tenant, name: row.name, version: row.version } })
     show(faultList(row.warnings, area))
-    say('Applied ', element('a', { href: contractPath(row.tenant, row.name) }, users(row.name)), ` as version ${row.version}. It applies to runs that start from now on.`)
     done()
+    return ['Applied ', element('a', { href: contractPath(row.tenant, row.name) }, users(row.name)), ` as version ${row.version}. It applies to runs that start from now on.`]
   })
   area.addEventListener('input', () => {
     if (state.previewed !== null) say(state.previewed === area.value ? '' : 'The text has changed since this preview. Preview it again.')
@@ -139,7 +169,7 @@ export function contractEditor(done) {
 
   return (given, tenant) => {
     if (!mayDiscard()) return area.focus()
-    Object.assign(state, { saved: given?.text ?? template(tenant), previewed: null, opener: document.activeElement })
+    Object.assign(state, { saved: given?.text ?? template(tenant), previewed: null, opener: document.activeElement, read: given && { tenant, name: given.name, version: given.version } })
     area.value = state.saved
     title.replaceChildren(...(given ? ['Edit ', users(given.name)] : ['New contract']))
     apply.hidden = true

@@ -1,14 +1,16 @@
 // The applied contracts, one page at a time.
 
 import { contractEditor } from './contract_editor.js'
-import { button, dataOf } from './shared/alerts.js'
+import { button } from './shared/alerts.js'
 import { askAll, contractPath, query, Refused } from './shared/api.js'
-import { budget, reports, requirements, rules, selects } from './shared/contract_terms.js'
+import { budget, requirements, rules, selects } from './shared/contract_terms.js'
 import { element, table, users } from './shared/elements.js'
 import { filterForm, selectFilter, textFilter } from './shared/filters.js'
 import { prefixed } from './shared/prefix.js'
+import { reportActions, reports } from './shared/report_download.js'
 import { changeRollout, consumerCard, rolloutSummary } from './shared/rollouts.js'
 import { run } from './shared/run.js'
+import { loadTenants } from './shared/tenant_choice.js'
 import { count, none, plural, relative } from './shared/words.js'
 
 const PAGE = 25
@@ -52,8 +54,7 @@ function listPart(list) {
 }
 
 function draw({ list, rollouts, session }) {
-  const own = session.tenants ?? (filters.tenant ? [filters.tenant] : list.tenants)
-  const add = button('add', 'New contract', [filters.tenant, 'default'].find((name) => own.includes(name)) ?? own[0] ?? 'default')
+  const add = button('add', 'New contract', null)
   if (!list.tenants.length) {
     return element('div', { class: 'empty card' }, element('p', {}, element('strong', {}, 'No contract has been applied yet.')),
       element('p', {}, 'Every job only has to succeed. To require deadlines, schedules or metrics, write a contract here or run ', code('finality contracts apply'), '. The command ',
@@ -71,5 +72,11 @@ async function load() {
   return { list, rollouts, session }
 }
 
+/** The text names its tenant, and the preview repeats it. */
+async function add() {
+  const tenants = await loadTenants()
+  edit(null, [filters.tenant, 'default'].find((name) => tenants.includes(name)) ?? tenants[0])
+}
+
 const edit = contractEditor(() => page.reload())
-const page = run({ load, draw, concerns: () => false, actions: { rollout: changeRollout(() => page.reload()), add: (pressed) => edit(null, dataOf(pressed)) } })
+const page = run({ load, draw, concerns: () => false, actions: { rollout: changeRollout(() => page.reload()), add, ...reportActions } })

@@ -1,11 +1,14 @@
 // Job alerts and silences, with the buttons by which operators acknowledge, silence and close them.
 
-import { ask, partsOf, pathOf, query, Refused, seriesPath } from './api.js'
+import { ask, partsOf, pathOf, query, seriesPath } from './api.js'
+import { dialog, field } from './dialog.js'
 import { element, notice, users } from './elements.js'
 import { actionRow } from './menu.js'
-import { labelTexts, parseLabels, runbookLink, splitList } from './profile.js'
+import { labelTexts, runbookLink } from './profile.js'
+import { silenceGroup, silenceSubject } from './silence_form.js'
 import { badge, STATES } from './states.js'
-import { hasSeveralTenants, tenantAfter } from './tenants.js'
+import { inTenant } from './tenant_choice.js'
+import { tenantAfter } from './tenants.js'
 import { count, duration, plural, relative, time, timeOfDay } from './words.js'
 import { textOf, timeIn, whatHappened, written } from './wordings.js'
 
@@ -22,7 +25,6 @@ const CAUSES = {
 }
 const SAID_BY_BADGE = ['failed', 'timed out', 'is overdue', 'is unproven']
 const ENDINGS = { recovered: ['succeeded', 'Recovered'], aged: ['cancelled', 'Aged out'], closed: ['cancelled', 'Closed'] }
-const PERIODS = [[60, '1 hour'], [240, '4 hours'], [720, '12 hours'], [1440, '1 day'], [4320, '3 days'], [10_080, '1 week']]
 
 export const causeWord = (cause) => CAUSES[cause]?.[1] ?? cause
 export const alertPath = (id) => `/alerts${query({ id })}`
@@ -46,8 +48,8 @@ export const isOperator = (session) => ['operator', 'admin'].includes(session.ro
 export const button = (action, label, data) => element('button', { type: 'button', class: 'quiet', 'data-do': action, 'data-with': encodeURIComponent(JSON.stringify(data)) }, label)
 export const dataOf = (pressed) => JSON.parse(decodeURIComponent(pressed.dataset.with))
 
-/** The button that silences a series, or a whole contract if `series` is empty. */
-export const silenceButton = ({ tenant, contract, series }) => button('silence', 'Silence…', series ? { tenant, series } : { tenant, contract })
+/** The button that silences a series. Its dialog also offers the whole contract. */
+export const silenceButton = ({ tenant, contract, series }) => button('silence', 'Silence…', { tenant, contract, series })
 
 const isOver = (alert) => Boolean(alert.recovered || alert.ended)
 
@@ -113,7 +115,7 @@ const alertStory = (alert) => [
   alert.repaired ? element('span', { class: 'place' }, users(alert.repaired), ' is OK again, so this one may only need to run again.') : null,
 ]
 
-function alertItem(alert, session, { more, shownRun }) {
+function alertItem(alert, session, { more, shownRun, series }) {
   const { id, tenant, notified, acknowledged: taken, affected_count: affected, root } = alert
   const isShown = shownRun && root?.job === shownRun && alert.closable && !isOver(alert)
   return element('li', { 'data-key': `alert ${id} ${alert.ended}`, 'data-state': `${alert.jobs} ${alert.recovered}` },
@@ -124,17 +126,24 @@ function alertItem(alert, session, { more, shownRun }) {
         ' · opened ', relative(alert.opened), tenantAfter(' · tenant ', tenant), ' · ',
         alert.merged_into ? element('a', { href: alertPath(alert.merged_into) }, 'part of another alert') : notified.length ? ['notified ', users(notified.join(', '))] : element('span', { class: isOver(alert) ? null : 'unheard' }, 'no one notified'),
         taken ? [' · acknowledged by ', users(taken.owner), ' ', relative(taken.at), taken.comment ? [': ', users(taken.comment)] : null] : null)),
-    isOperator(session) && !alert.ended ? alertButtons(alert, more) : null)
+    isOperator(session) && !alert.ended ? alertButtons(alert, more, series) : null)
 }
 
 /** An alert that is acknowledged or has recovered needs no action, so all of its buttons are in the menu. */
-function alertButtons(alert, more) {
-  const { id, tenant, acknowledged: taken } = alert
-  const acknowledge = taken ? button('withdraw', 'Unacknowledge', id) : button('acknowledge', 'Acknowledge', id)
+function alertButtons(alert, more, shownSeries) {
+  const { id, tenant, version, acknowledged: taken } = alert
+  const seen = { id, tenant, version }
+  const acknowledge = taken ? button('withdraw', 'Unacknowledge', seen) : button('acknowledge', 'Acknowledge', seen)
   const isHandledOrOver = taken || alert.recovered
   return actionRow(`the alert ${alert.title}`, isHandledOrOver ? null : acknowledge, isHandledOrOver ? acknowledge : null,
-    alert.silence ? null : alert.summary || alert.affected_count > 1 ? button('silence', 'Silence…', { tenant, alert: id }) : silenceButton(alert),
-    more, alert.closable ? button('close', 'Close…', id) : null)
+    alert.silence ? null : button('silence', 'Silence…', silenceSubjectOf(alert, shownSeries)), more, alert.closable ? button('close', 'Close…', seen) : null)
+}
+
+/** An alert on a condition lists its series only with its runs. */
+function silenceSubjectOf({ id, tenant, contract, series, affected, worst }, shownSeries) {
+  const names = [...new Set([...affected, series, ...worst.map((job) => job.series)])].filter(Boolean)
+  const failing = affected.length ? affected : names
+  return { tenant, contract, alert: id, affected: names, series: shownSeries || (failing.length === 1 ? failing[0] : '') }
 }
 
 const silenceItem = (silence, session) => element('li', { 'data-key': `silence ${silence.id}`, 'data-state': silence.is_on },
@@ -148,7 +157,7 @@ const silenceItem = (silence, session) => element('li', { 'data-key': `silence $
 
 /**
  * Alerts and silences in one list, or null if there are none. Of the options, `more` is a further button for a list of
- * one alert, and `shownRun` is the key of a run whose problem the page already describes.
+ * one alert, `shownRun` is the key of a run whose problem the page already describes, and `series` is the page's series.
  */
 export const alertList = (alerts, silences, session, options = {}) => (alerts.length || silences.length
   ? element('ul', { class: 'alerts card' }, alerts.map((alert) => alertItem(ledByFailingRun(alert), session, options)), silences.map((silence) => silenceItem(silence, session)))
@@ -157,71 +166,33 @@ export const alertList = (alerts, silences, session, options = {}) => (alerts.le
 /** The silences that cover a job's contract or series. */
 export const silencesPath = ({ tenant, contract, group }) => `/silences${query({ tenant, contract, series: group })}`
 
-/** A modal dialog. `send` gets the form's values; the dialog shows its error, or closes and passes its result to `done`. */
-export function dialog(title, fields, submit, send, done) {
-  const said = element('p', { class: 'said', role: 'alert' })
-  const [confirm, cancel] = [element('button', { type: 'submit' }, submit), element('button', { type: 'button', class: 'quiet' }, 'Cancel')]
-  const form = element('form', {}, element('h2', { id: 'dialog-title' }, title), fields, said, element('div', { class: 'buttons' }, confirm, cancel))
-  const made = element('dialog', { 'aria-labelledby': 'dialog-title' }, form)
-  cancel.addEventListener('click', () => made.close())
-  made.addEventListener('close', () => made.remove())
-  form.addEventListener('submit', async (event) => {
-    event.preventDefault()
-    if (confirm.hasAttribute('aria-disabled')) return
-    confirm.setAttribute('aria-disabled', 'true')
-    try {
-      const result = await send(Object.fromEntries(new FormData(form)))
-      made.close()
-      done(result)
-    } catch (error) {
-      if (!(error instanceof Refused)) throw error
-      said.replaceChildren(users(error.detail || error.message))
-      confirm.removeAttribute('aria-disabled')
-    }
-  })
-  document.body.append(made)
-  made.showModal()
+/** Sends a change of an alert, which the server rejects unless the alert is still as the page showed it. */
+function changeAlert(pressed, title, fields, submit, method, path, done) {
+  const { id, tenant, version } = dataOf(pressed)
+  const url = `/job-alerts/${encodeURIComponent(id)}/${path}`
+  const send = (values) => (method === 'DELETE' ? ask(url + query({ if_version: version }), { method }) : ask(url, { method, body: { ...values, if_version: version } }))
+  dialog(inTenant(title, tenant), fields, submit, send, done, { onConflict: done })
 }
 
-export const field = (name, label, control, attributes, ...parts) =>
-  element('p', {}, element('label', { for: name }, label), element(control, { id: name, name, ...attributes }, parts))
-const silenceFields = () => [
-  field('reason', 'Reason', 'input', { required: true, maxlength: 200, autocomplete: 'off' }),
-  field('minutes', 'Duration', 'select', {}, PERIODS.map(([value, text]) => element('option', { value }, text))),
-]
-const acknowledgement = (pressed) => `/job-alerts/${encodeURIComponent(dataOf(pressed))}/acknowledgement`
+const commentField = () => field('comment', 'Comment (optional)', 'input', { maxlength: 200, autocomplete: 'off' })
 
 /** What the buttons do, for `run`. `done` is called after each change. */
 export const alertActions = (done) => ({
-  acknowledge: (pressed) => dialog('Acknowledge this alert', [
-    element('p', {}, 'Others will see that you are handling it, and Finality stops sending reminders. The alert stays open until the problem is resolved.'),
-    field('comment', 'Comment (optional)', 'input', { maxlength: 200, autocomplete: 'off' }),
-  ], 'Acknowledge', (body) => ask(acknowledgement(pressed), { method: 'PUT', body }), done),
-  withdraw: (pressed) => dialog('Withdraw the acknowledgement?', element('p', {}, 'Reminders for this alert will resume.'),
-    'Unacknowledge', () => ask(acknowledgement(pressed), { method: 'DELETE' }), done),
-  silence: (pressed) => {
-    const scope = dataOf(pressed)
-    dialog('Silence notifications', [
-      element('p', {}, 'Finality will send no notifications for ', scope.alert ? 'this incident, in any of its series'
-        : [scope.series ? 'the series ' : 'any run of the contract ', element('strong', {}, users(scope.series ?? scope.contract))],
-        '. It still records every run, and reports alerts that are still open when the silence ends.'),
-      silenceFields(),
-    ], 'Silence', ({ reason, minutes }) => ask('/silences', { method: 'POST', body: { ...scope, reason, minutes: Number(minutes) } }), done)
-  },
-  silenceGroup: (pressed) => {
-    const given = dataOf(pressed)
-    dialog('Silence by owner or label', [
-      element('p', {}, 'Finality will send no notifications for the series that match everything you enter.'),
-      hasSeveralTenants() ? field('tenant', 'Tenant', 'input', { required: true, value: given.tenant, autocomplete: 'off' }) : null,
-      field('owner', 'Owner', 'input', { value: given.owner, maxlength: 100, autocomplete: 'off' }),
-      field('label', 'Labels, such as team=data, tier=1', 'input', { value: given.label, autocomplete: 'off' }), silenceFields(),
-    ], 'Silence', ({ tenant = given.tenant, owner, label, reason, minutes }) =>
-      ask('/silences', { method: 'POST', body: { tenant, series_owner: owner.trim(), labels: parseLabels(splitList(label)), reason, minutes: Number(minutes) } }), done)
-  },
-  close: (pressed) => dialog('Close this incident?', [
+  acknowledge: (pressed) => changeAlert(pressed, 'Acknowledge this alert', [
+    element('p', {}, 'Others will see that you are handling it, and Finality stops sending reminders. The acknowledgement ends if another series fails for a reason of its own.'),
+    commentField(),
+  ], 'Acknowledge', 'PUT', 'acknowledgement', done),
+  withdraw: (pressed) => changeAlert(pressed, 'Withdraw the acknowledgement?', element('p', {}, 'Reminders for this alert will resume.'),
+    'Unacknowledge', 'DELETE', 'acknowledgement', done),
+  close: (pressed) => changeAlert(pressed, 'Close this incident?', [
     element('p', {}, 'Its receivers will be told that it was closed. The outcomes of its runs stay as they are, and the next problem opens an alert again.'),
-    field('comment', 'Comment (optional)', 'input', { maxlength: 200, autocomplete: 'off' }),
-  ], 'Close incident', (body) => ask(`/job-alerts/${encodeURIComponent(dataOf(pressed))}/close`, { method: 'POST', body }), done),
-  unsilence: (pressed) => dialog('End this silence?', element('p', {}, 'Finality will send the alerts that are still open.'),
-    'End silence', () => ask(`/silences/${encodeURIComponent(dataOf(pressed))}`, { method: 'DELETE' }), done),
+    commentField(),
+  ], 'Close incident', 'POST', 'close', done),
+  silence: (pressed) => silenceSubject(dataOf(pressed), done),
+  silenceGroup: (pressed) => silenceGroup(dataOf(pressed), done),
+  unsilence: (pressed) => {
+    const id = dataOf(pressed)
+    dialog('End this silence?', element('p', {}, 'Finality will send the alerts that are still open.'),
+      'End silence', () => ask(`/silences/${encodeURIComponent(id)}`, { method: 'DELETE' }), done)
+  },
 })

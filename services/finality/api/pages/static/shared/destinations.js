@@ -1,16 +1,18 @@
 // The Slack channels and mail addresses that a team has chosen for a series or a contract, with their form and their test.
 
-import { button, dataOf, dialog, field, isOperator } from './alerts.js'
+import { button, dataOf, isOperator } from './alerts.js'
 import { ask, contractPath, Refused, seriesPath } from './api.js'
 import { checkAudience, warnFirst } from './audience.js'
+import { dialog, field } from './dialog.js'
 import { element, notice, section, users } from './elements.js'
 import { badge } from './states.js'
+import { inTenant } from './tenant_choice.js'
 
+const TEST_TIMEOUT_MS = 60_000
 const KEPT = 30_000 // A page reloads whenever a run changes, which its destinations seldom do.
 let loaded = null
-const tests = new Map() // The result of the latest test of each destination on this page.
 
-const post = (operation, body) => ask(`/destinations/${operation}`, { method: 'POST', body })
+const post = (operation, body, timeoutMs) => ask(`/destinations/${operation}`, { method: 'POST', body, timeoutMs })
 const isOwn = (scope, { contract, series }) => !series && (Boolean(scope.contract) || !contract)
 
 /** The destinations of a scope, which is a tenant with a series or a contract, or else the `Refused`. */
@@ -27,20 +29,13 @@ export function forgetDestinations() {
   loaded = null
 }
 
-function testResult(test) {
-  if (!test) return null
-  if (test.isRunning) return 'Sending a test…'
-  return [test.accepted ? badge('succeeded', 'Test accepted') : badge('failed', 'Test failed'), ' ', users(test.answer)]
-}
-
 function item(scope, row, session) {
   const { destination, contract, series, problem } = row
   return element('li', { 'data-key': `destination ${contract} ${series} ${destination}` },
     element('div', {}, element('strong', {}, users(destination)),
       isOwn(scope, row) ? null : element('span', { class: 'place' }, series ? ['For the series ', element('a', { href: seriesPath(scope.tenant, series) }, users(series))]
         : ['From the contract ', element('a', { href: contractPath(scope.tenant, contract) }, users(contract))]),
-      problem ? element('div', {}, badge('failed', 'Not delivered'), ' ', users(problem)) : null,
-      element('div', { role: 'status' }, testResult(tests.get(destination)))),
+      problem ? element('div', {}, badge('failed', 'Not delivered'), ' ', users(problem)) : null),
     isOperator(session) ? element('div', { class: 'buttons' }, button('testDestination', 'Send a test', destination)) : null)
 }
 
@@ -56,7 +51,7 @@ export function destinationPart(scope, found, session) {
     : destinations.length ? 'Alerts go to these in addition to the receivers in the configuration.' : 'No channel or address is chosen, so alerts go only to the receivers in the configuration.'
   return section('destinations', 'Destinations', element('ul', { class: 'alerts card' }, destinations.map((row) => item(scope, row, session)),
     element('li', {}, element('div', { class: 'note' }, remark),
-      isOperator(session) && (isOffered || own.length) ? element('div', { class: 'buttons' }, button('editDestinations', 'Edit destinations…', { own, channels, domains })) : null)))
+      isOperator(session) && (isOffered || own.length) ? element('div', { class: 'buttons' }, button('editDestinations', 'Edit destinations…', { own, channels, domains, version: found.version })) : null)))
 }
 
 /** The line that stands for that section while it is folded. */
@@ -69,30 +64,26 @@ export function destinationHint({ destinations = [] }) {
 /** What the buttons do, for `run`. `done` is called after each change. */
 export const destinationActions = (scope, done) => ({
   editDestinations: (pressed) => {
-    const { own, channels, domains } = dataOf(pressed)
+    const { own, channels, domains, version } = dataOf(pressed)
     const allowed = (title, names) => (names.length ? element('p', { class: 'note' }, title, users(names.join(', '))) : null)
     const change = ({ notify }) => ({ ...scope, notify: notify.split(/[\s,]+/).filter(Boolean) })
-    dialog(['Destinations of ', users(scope.series ?? scope.contract)], [
+    const send = (values) => post('set', { ...change(values), reason: values.reason, if_version: version })
+    const refresh = () => {
+      forgetDestinations()
+      done()
+    }
+    dialog(inTenant([`Destinations of the ${scope.series ? 'series' : 'contract'} `, users(scope.series ?? scope.contract)], scope.tenant), [
       field('notify', 'Slack channels and mail addresses, one on each line', 'textarea', { rows: 4, maxlength: 3000, spellcheck: 'false', autocapitalize: 'off' }, own.join('\n')),
       allowed('Allowed channels: ', channels), allowed('Allowed mail domains: ', domains),
       field('reason', 'Reason (optional)', 'input', { maxlength: 200, autocomplete: 'off' }),
-    ], 'Save', warnFirst((values) => checkAudience(change(values)), (values) => post('set', { ...change(values), reason: values.reason })), (found) => {
-      loaded = { found, at: Date.now() }
-      done()
-    })
+    ], 'Save', warnFirst((values) => checkAudience(change(values)), send), refresh, { onConflict: refresh })
   },
-  testDestination: async (pressed) => {
-    const destination = dataOf(pressed)
-    if (tests.get(destination)?.isRunning) return
-    tests.set(destination, { isRunning: true })
+  testDestination: async (pressed, showProgress) => {
+    showProgress('Sending a test…')
+    const { accepted, answer } = await post('test', { tenant: scope.tenant, destination: dataOf(pressed) }, TEST_TIMEOUT_MS)
+    forgetDestinations()
     done()
-    try {
-      tests.set(destination, await post('test', { tenant: scope.tenant, destination }))
-    } catch (error) {
-      if (!(error instanceof Refused)) throw error
-      tests.set(destination, { accepted: false, answer: error.detail || error.message })
-    }
-    loaded = null
-    done()
+    if (!accepted) throw new Refused(0, `Test failed. ${answer}`)
+    return `Test accepted. ${answer}`
   },
 })

@@ -1,11 +1,14 @@
 // "Monitor this": the dialogs that give one series, or several, a contract and a destination, and that edit them later.
 
-import { button, dataOf, dialog, field, isOperator } from './alerts.js'
+import { errorText } from './action.js'
+import { button, dataOf, isOperator } from './alerts.js'
 import { ask, contractPath, Refused } from './api.js'
 import { checkAudience, warnFirst } from './audience.js'
+import { dialog, field } from './dialog.js'
 import { element, notice, section, users } from './elements.js'
 import { NONE, optionalRules } from './monitor_rules.js'
 import { badge } from './states.js'
+import { inTenant } from './tenant_choice.js'
 import { termList } from './terms.js'
 import { count, minute, time } from './words.js'
 import { textOf, whatHappened } from './wordings.js'
@@ -19,7 +22,7 @@ const LINE = { autocomplete: 'off', spellcheck: 'false', autocapitalize: 'off' }
 const post = (operation, body) => ask(`/monitors/${operation}`, { method: 'POST', body, timeoutMs: TIMEOUT_MS })
 const propose = (body) => post('propose', body).catch((error) => (error instanceof Refused ? error : Promise.reject(error)))
 const apply = (body) => post('apply', { ...body, wait: 0 })
-const problem = (error) => element('p', { class: 'notice' }, users(error.detail || error.message))
+const problem = (error) => element('p', { class: 'notice', 'data-phase': 'error' }, users(errorText(error)))
 const namesIn = (text) => text.split('\n').map((line) => line.trim()).filter(Boolean) // A name can contain commas.
 const destinationsIn = (text) => text.split(/[\s,]+/).filter(Boolean)
 const fill = (place, ...parts) => place.replaceChildren(...element('div', {}, parts).childNodes)
@@ -95,7 +98,7 @@ function explanation(found, showsYaml, isUpdate) {
 /** Only the values that the user has edited are sent. The others follow the proposal, or stay as they are in an update. */
 function monitorOne({ split_by: split, ...subject }, done, isUpdate = false) {
   const hint = element('p', { class: 'note hint' })
-  const preview = element('div', { class: 'proposal', role: 'status' }, element('p', {}, 'Reading the past runs…'))
+  const preview = element('div', { class: 'proposal', role: 'status' }, element('p', { 'data-phase': 'progress' }, 'Reading the past runs…'))
   const rules = optionalRules(split)
   const fields = element('div', { class: 'monitor' },
     element('div', { class: 'terms pair' },
@@ -111,17 +114,22 @@ function monitorOne({ split_by: split, ...subject }, done, isUpdate = false) {
     rules.element, destinationField(hint), preview)
   const input = (name) => fields.querySelector(`[name=${name}]`)
   const edited = new Set()
-  let first = null
+  const filled = new Set() // Clearing a field that the proposal has filled removes its value.
+  let seenVersion = null
   let shown = null
   let timer = 0
 
   const request = () => {
-    const orNone = (name, text) => (text.trim() || !first?.[name] ? text : NONE)
+    const text = (name, cleared = NONE) => input(name).value.trim() || (filled.has(name) ? cleared : '')
     const values = {
-      cron: orNone('cron', input('cron').value.split(';').map((line) => line.trim()).join('\n')), zone: input('zone').value, grace: input('grace').value,
-      deadline: orNone('deadline', input('deadline').value), notify: destinationsIn(input('notify').value),
-      every: input('every').value.trim() || (first?.interval ? NONE : ''), after: namesIn(input('after').value),
-      after_within: namesIn(input('after').value).length ? input('after_within').value : '',
+      cron: text('cron').split(';').map((line) => line.trim()).join('\n'),
+      every: text('every'),
+      zone: text('zone', 'UTC'),
+      grace: text('grace'),
+      deadline: text('deadline'),
+      notify: destinationsIn(input('notify').value),
+      after: namesIn(input('after').value),
+      after_within: text('after', '') ? text('after_within') : '',
     }
     const isSent = (name) => edited.has(name) || (name === 'zone' && edited.has('cron') && !isUpdate)
     return { ...subject, update: isUpdate, ...Object.fromEntries(Object.entries(values).filter(([name]) => isSent(name))), ...rules.values() }
@@ -134,10 +142,14 @@ function monitorOne({ split_by: split, ...subject }, done, isUpdate = false) {
     if (found instanceof Refused) return fill(preview, problem(found))
     const values = { cron: found.cron.trim().replaceAll('\n', '; '), zone: found.zone, grace: found.grace, deadline: found.deadline, notify: found.notify.join(', '),
       every: found.interval, after: found.after.join('\n'), after_within: found.after_within }
-    for (const [name, value] of Object.entries(values)) if (!edited.has(name)) input(name).value = value
+    for (const [name, value] of Object.entries(values)) {
+      if (edited.has(name)) continue
+      input(name).value = value
+      if (value) filled.add(name)
+    }
     input('cron').placeholder = found.schedule && !found.cron && !found.interval ? found.schedule : 'such as 0 3 * * *'
     rules.show(found)
-    first ??= found
+    seenVersion ??= found.current_version
     fill(hint, allowedNote(found))
     fill(preview, explanation(found, Boolean(preview.querySelector('details[open]')), isUpdate))
     shown = found
@@ -149,8 +161,9 @@ function monitorOne({ split_by: split, ...subject }, done, isUpdate = false) {
       if (!shown || !edited.size || shown.warnings.length) throw new Refused(0, 'Review the proposal first.')
     }
     try {
-      return await apply({ ...request(), version: shown.version, ...(!isUpdate && { notify: shown.notify }) })
+      return await apply({ ...request(), version: shown.version, if_version: seenVersion, ...(!isUpdate && { notify: shown.notify }) })
     } catch (error) {
+      if (error.status === 409) seenVersion = null // The renewed proposal shows the other change.
       renew()
       throw error
     }
@@ -167,7 +180,7 @@ function monitorOne({ split_by: split, ...subject }, done, isUpdate = false) {
     clearTimeout(timer)
     timer = setTimeout(() => fields.isConnected && renew(), TYPING)
   })
-  dialog([isUpdate ? 'Expectations of ' : 'Monitor ', users(subject.name)], fields, isUpdate ? 'Save' : 'Start monitoring', send, done)
+  dialog(inTenant([isUpdate ? 'Expectations of ' : 'Monitor ', users(subject.name)], subject.tenant), fields, isUpdate ? 'Save' : 'Start monitoring', send, done)
   renew()
 }
 
@@ -212,7 +225,7 @@ async function monitorSeveral(subjects, done) {
     let failed = 0
     for (const row of chosen) {
       try {
-        await apply({ ...row.subject, notify: destinationsIn(notify.value), version: row.found.version })
+        await apply({ ...row.subject, notify: destinationsIn(notify.value), version: row.found.version, if_version: row.found.current_version })
         finish(row, element('p', {}, badge('succeeded', 'Monitored')))
       } catch (error) {
         if (!(error instanceof Refused)) throw error
@@ -232,7 +245,7 @@ async function monitorSeveral(subjects, done) {
     return { warning: `the alerts of ${count(unheard)} of these series would reach no one, so enter a channel or an address`, is_caused_by_change: unheard > 0 }
   }
 
-  dialog('Monitor several series', fields, 'Start monitoring', warnFirst(check, send), done)
+  dialog(showsTenant ? 'Monitor several series' : inTenant('Monitor several series', subjects[0].tenant), fields, 'Start monitoring', warnFirst(check, send), done)
   for (const row of rows) if (fields.isConnected) await review(row)
 }
 

@@ -1,29 +1,30 @@
 // The rules in the form of a monitor that can be switched on and off: a run on each host, the run time, and metric bounds.
 
-import { field } from './alerts.js'
+import { field } from './dialog.js'
 import { element, users } from './elements.js'
 
 export const NONE = 'none' // the value that removes a term
 const LINE = { autocomplete: 'off', spellcheck: 'false', autocapitalize: 'off' }
 
-/** A checkbox with an optional value. `change` returns the value to send, or '' while the rule is as it was. */
+/** A checkbox with an optional value. `change` returns the value to send, with a further bound if one is given, or '' while the rule is as it was. */
 function rule(label, present, offered, valueLabel = '') {
   const box = element('input', { type: 'checkbox', checked: Boolean(present) })
   const input = valueLabel ? element('input', { ...LINE, maxlength: 240, value: present || offered, 'aria-label': valueLabel }) : null
   input?.addEventListener('input', () => (box.checked = Boolean(input.value.trim())))
   return {
     row: element('li', {}, element('label', {}, box, element('span', {}, label)), input),
-    change() {
-      const value = box.checked ? input?.value.trim() ?? (present || offered) : ''
+    change(addition = '') {
+      const shown = box.checked ? input?.value.trim() ?? (present || offered) : ''
+      const value = [shown, addition].filter(Boolean).join(' and ')
       return value === present ? '' : value || NONE
     },
   }
 }
 
-/** Reads a text such as `rows >= 100, rows < 900, errors == 0`. The API explains what is wrong with a bound. */
+/** Reads a text such as `rows >= 100, rows < 9,000, errors == 0`. The API explains what is wrong with a bound. */
 function boundsIn(text) {
   const bounds = new Map()
-  for (const part of text.split(',').filter((one) => one.trim())) {
+  for (const part of text.split(/(?<!\d),|,(?!\d{3}\b)/).filter((one) => one.trim())) {
     const [, name, bound] = /^\s*([^\s<>=!≤≥≠]*)(.*)$/.exec(part)
     bounds.set(name, bounds.has(name) ? `${bounds.get(name)} and ${bound}` : bound)
   }
@@ -58,11 +59,12 @@ export function optionalRules(chosenSplit = '') {
     },
     values() {
       const splitChange = split?.change() ?? ''
-      const changed = metrics.map(([name, one]) => [name, one.change()]).filter(([, bound]) => bound)
+      const bounds = boundsIn(further.lastChild.value)
+      const changed = metrics.map(([name, one]) => [name, one.change(bounds.get(name))]).filter(([, bound]) => bound)
       return {
         split_by: chosenSplit && splitChange === NONE ? '' : splitChange || chosenSplit,
         run_time: runTime?.change() ?? '',
-        metrics: Object.fromEntries([...changed, ...boundsIn(further.lastChild.value)]),
+        metrics: Object.fromEntries([...bounds, ...changed]),
       }
     },
   }

@@ -1,16 +1,18 @@
 // The reruns of a job, and the buttons by which operators rerun a job and decide about action requests.
 
-import { button, dataOf, dialog, field, isOperator } from './alerts.js'
+import { button, dataOf, isOperator } from './alerts.js'
 import { ask, partsOf, pathOf } from './api.js'
+import { dialog, field } from './dialog.js'
 import { element, table, users } from './elements.js'
 import { cause } from './job_rows.js'
 import { badge, runBadge } from './states.js'
+import { inTenant } from './tenant_choice.js'
 import { none, plural, seconds, time } from './words.js'
 
 /** Whether a person can still approve or reject an action request. */
 export const isWaiting = ({ state, approval }) => state === 'awaiting approval' && approval.decision === 'pending' && Date.parse(approval.expires) > Date.now()
 
-/** The button that reruns a job, or null. actions: those of the job's tenant. */
+/** The button that reruns a job, or null. actions: those that would rerun it. */
 export const rerunButton = (key, actions) => (actions.length ? button('rerun', 'Rerun…', { key, actions }) : null)
 
 /** The jobs that count as later attempts. */
@@ -41,10 +43,10 @@ export const rerunActions = (done) => ({
   reject: (pressed) => decide(pressed, 'Reject', 'rejected', 'Finality will count this request as failed, and will not run ', done),
   rerun: (pressed) => {
     const { key, actions } = dataOf(pressed)
-    dialog('Run it again?', [
+    dialog(inTenant('Run it again?', partsOf(key).tenant), [
       element('p', {}, 'The rerun counts as the next attempt of this run, and its result replaces this one.'),
       field('action', 'Action', 'select', { required: true }, actions.length > 1 ? element('option', { value: '' }, 'Choose an action') : null,
         actions.map(({ name, needs_approval: needsApproval }) => element('option', { value: name }, needsApproval ? `${name} (needs approval)` : name))),
-    ], 'Rerun', (body) => ask(`${pathOf(key)}/rerun`, { method: 'POST', body }), done)
+    ], 'Rerun', (body) => ask(`${pathOf(key)}/rerun`, { method: 'POST', body }), done, { progress: 'Waiting until the request is certified…' })
   },
 })

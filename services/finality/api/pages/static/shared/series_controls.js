@@ -1,13 +1,16 @@
 // What people have set for a series, with the dialogs that edit, pause, rename, retire, delete and share it, and that excuse a run.
 
-import { button, dataOf, dialog, field, isOperator } from './alerts.js'
-import { ask, query, Refused, seriesPath } from './api.js'
+import { errorText } from './action.js'
+import { button, dataOf, isOperator } from './alerts.js'
+import { ask, partsOf, query, Refused, seriesPath } from './api.js'
 import { checkAudience, warnFirst } from './audience.js'
+import { dialog, field } from './dialog.js'
 import { element, facts, notice, users } from './elements.js'
 import { actionRow } from './menu.js'
 import { prefixed } from './prefix.js'
 import { labelTexts, parseLabels, profileFacts, splitList } from './profile.js'
 import { isProblem } from './states.js'
+import { inTenant } from './tenant_choice.js'
 import { hasSeveralTenants } from './tenants.js'
 import { relative, time, zoneName } from './words.js'
 
@@ -25,15 +28,22 @@ const twice = (reload) => () => {
   setTimeout(reload, 3000)
 }
 
+/** The URL of a series for a user who knows it by a former name. */
+export const renamedPath = (tenant, name, former) => `/series${query({ tenant, name, former })}`
+
+/** The URL of the list of deleted series, which then leads with this one. */
+export const deletedPath = (tenant, name) => `/deleted${query({ tenant, name })}`
+
 const seriesLink = (tenant, name) => element('a', { href: seriesPath(tenant, name) }, users(name))
 const memberTitle = ({ labels }) => labelTexts(labels).join(', ')
 
 /** Says that a series is paused, retired or renamed, by whom and why. */
-export function stateNotice({ tenant, paused, retired, renamed_to: newName }) {
-  if (newName) return notice(['Renamed to ', seriesLink(tenant, newName)], 'both names are one series, so the former one still works.')
+export function stateNotice({ paused, retired, renamed_from: formerNames = [] }) {
+  const former = new URLSearchParams(location.search).get('former')
   if (retired) return notice('Retired until it runs again', decision(retired))
   if (paused?.contract) return notice('Paused without an end', 'no run is expected, so no one is told if it stops running.')
-  return paused ? notice(['Paused until ', time(paused.until)], decision(paused)) : null
+  if (paused) return notice(['Paused until ', time(paused.until)], decision(paused))
+  return formerNames.includes(former) ? notice(['Renamed from ', users(former)], 'both names are one series, so the former one still works.') : null
 }
 
 /** Says that a new series runs in the slots of a missing one. */
@@ -93,7 +103,7 @@ function describe(series, done) {
     const { owner, labels } = changes(values)
     return checkAudience({ tenant: series.tenant, series: series.name, owner, labels })
   }
-  dialog(['Details of ', users(series.name)], [
+  dialog(inTenant(['Details of ', users(series.name)], series.tenant), [
     element('p', {}, 'Clear a field to return to its default, such as the value in a contract’s file.'), fields, reasonField(false),
   ], 'Save', warnFirst(check, (values) => post('/series/settings', { tenant: series.tenant, name: series.name, reason: values.reason, ...changes(values) })), done)
 }
@@ -119,7 +129,7 @@ const detailOf = ({ tenant, name }) => ask(`/series/detail${query({ tenant, name
 export async function preview(place, path, body, isOutdated = () => false) {
   const parts = await post(path, { ...body, dry_run: true }).then(({ changes, remarks, audience }) => [
     element('ul', {}, [...changes, ...remarks].map((line) => element('li', {}, users(line)))), audience ? notice('Warning', users(`${audience.warning}.`)) : null,
-  ], (error) => (error instanceof Refused ? notice('This is not possible', users(error.detail || error.message)) : Promise.reject(error)))
+  ], (error) => (error instanceof Refused ? notice('This is not possible', users(errorText(error))) : Promise.reject(error)))
   if (!isOutdated()) place.replaceChildren(element('div', {}, parts))
 }
 
@@ -137,7 +147,7 @@ function memberChoice(series) {
   return { place, labelsOf: (values) => labels[values.labels ?? 0] }
 }
 
-function rename(series, done) {
+function rename(series) {
   const { tenant, name } = series
   const place = element('div', { role: 'status' })
   const nameField = field('new_name', 'New name', 'input', { required: true, maxlength: 256, autocomplete: 'off', spellcheck: 'false' })
@@ -158,8 +168,8 @@ function rename(series, done) {
     refresh()
   })
   const check = async () => (await post('/series/rename', { ...body(), dry_run: true })).audience ?? {}
-  dialog(['Rename ', users(name), '?'], [element('p', {}, 'Use this when the job reports under a new name. Finality does not change the job itself.'), nameField, place, reasonField(false)],
-    'Rename', warnFirst(check, ({ reason }) => post('/series/rename', { ...body(), reason })), twice(done))
+  dialog(inTenant(['Rename ', users(name), '?'], tenant), [element('p', {}, 'Use this when the job reports under a new name. Finality does not change the job itself.'), nameField, place, reasonField(false)],
+    'Rename', warnFirst(check, ({ reason }) => post('/series/rename', { ...body(), reason })), () => location.assign(prefixed(renamedPath(tenant, typed(), name))))
 }
 
 /** A whole day suits a single pause but not a maintenance window, so a repetition clears that default. */
@@ -178,22 +188,22 @@ function pauseFields(series) {
 function remove({ tenant, name }) {
   const place = element('div', { role: 'status' })
   preview(place, '/series/delete', { tenant, name })
-  dialog(['Delete ', users(name), '?'], [element('p', {}, 'Use this for a job that was only a test. To keep its page, retire it instead.'), place, reasonField(false)],
-    'Delete', ({ reason }) => post('/series/delete', { tenant, name, reason }), () => location.assign(prefixed(`/${query({ deleted: name, of: tenant })}`)))
+  dialog(inTenant(['Delete ', users(name), '?'], tenant), [element('p', {}, 'Use this for a job that was only a test. To keep its page, retire it instead.'), place, reasonField(false)],
+    'Delete', ({ reason }) => post('/series/delete', { tenant, name, reason }), () => location.assign(prefixed(deletedPath(tenant, name))))
 }
 
 /** What the buttons of `seriesButtons` do. `current` returns the series, and `done` is called after each change. */
 export function seriesActions(current, done) {
   const change = (operation, verb, effect, fields, convert = () => ({})) => {
     const { tenant, name } = current()
-    dialog([`${verb} `, users(name), '?'], [element('p', {}, effect), fields], verb, (values) => post(`/series/${operation}`, { tenant, name, ...values, ...convert(values) }), twice(done))
+    dialog(inTenant([`${verb} `, users(name), '?'], tenant), [element('p', {}, effect), fields], verb, (values) => post(`/series/${operation}`, { tenant, name, ...values, ...convert(values) }), twice(done))
   }
   return {
     describe: () => describe(current(), done),
     pause: () => change('pause', 'Pause', 'No runs are expected during the pause, and alerts about missed runs close. Finality does not stop the job, and still judges any run that it reports.',
       pauseFields(current()), ({ every, zone }) => ({ every: every.trim(), zone: every.trim() ? zone.trim() : '' })),
     stopRepeating: () => change('resume', 'Stop pausing', 'The repeating pause ends, and runs are expected in its windows again.', reasonField(false), () => ({ repeating: true })),
-    rename: () => rename(current(), done),
+    rename: () => rename(current()),
     remove: () => remove(current()),
     resume: () => change('resume', 'Resume', 'The series is listed on the overview, and its runs are expected again from now on.',
       [current().paused?.contract ? notice('This removes the pause from its contract', 'if you keep that in a file, applying that file pauses the series again.') : null, reasonField(false)]),
@@ -224,12 +234,12 @@ export function excuseButton(job, session) {
 export const excuseActions = (done) => ({
   excuse: (pressed) => {
     const job = dataOf(pressed) // The button may refer to a newer run by the time the dialog is submitted.
-    dialog('Excuse this run?', [element('p', {}, 'Its alert closes unless other runs keep it open. The outcome does not change, and your name and reason are shown beside it.'), reasonField()],
+    dialog(inTenant('Excuse this run?', partsOf(job).tenant), [element('p', {}, 'Its alert closes unless other runs keep it open. The outcome does not change, and your name and reason are shown beside it.'), reasonField()],
       'Excuse', ({ reason }) => post('/excuses', { job, reason }), twice(done))
   },
   unexcuse: (pressed) => {
     const job = dataOf(pressed)
-    dialog('Withdraw the excuse?', [element('p', {}, 'The run counts for the status of its series again. An alert that was closed stays closed.'), reasonField()],
+    dialog(inTenant('Withdraw the excuse?', partsOf(job).tenant), [element('p', {}, 'The run counts for the status of its series again. An alert that was closed stays closed.'), reasonField()],
       'Withdraw', ({ reason }) => post('/excuses/withdraw', { job, reason }), done)
   },
 })

@@ -1,11 +1,25 @@
-// Undoes the rename or the deletion of a series.
+// Finds a series after its rename or deletion, and undoes either.
 
-import { button, dataOf, dialog, field, isOperator } from './alerts.js'
-import { ask, seriesPath } from './api.js'
+import { button, dataOf, isOperator } from './alerts.js'
+import { ask, Refused, seriesPath } from './api.js'
+import { dialog, field } from './dialog.js'
 import { element, users } from './elements.js'
 import { offer } from './monitor.js'
 import { prefixed } from './prefix.js'
-import { preview } from './series_controls.js'
+import { deletedPath, preview, renamedPath } from './series_controls.js'
+import { inTenant } from './tenant_choice.js'
+
+/** Whether a deleted series is the one that has, or once had, this name. */
+export const isNamed = (series, tenant, name) => series.tenant === tenant && [series.name, ...series.former_names].includes(name)
+
+/** Leaves the page of a renamed or deleted series, and then never returns. detail: the series' detail, or its `Refused`. */
+export async function followSeries(tenant, name, detail) {
+  const isDeleted = detail instanceof Refused && detail.status === 404 && (await ask('/series/deleted')).some((series) => isNamed(series, tenant, name))
+  const newName = detail.series?.renamed_to
+  if (!isDeleted && !newName) return
+  location.replace(prefixed(isDeleted ? deletedPath(tenant, name) : renamedPath(tenant, newName, name)))
+  await new Promise(() => {})
+}
 
 /** The offer to restore a deleted series, or null for a reader. */
 export const restoreOffer = ({ tenant, name }, session, sentence) => (isOperator(session) ? offer(sentence, button('restore', 'Restore…', { tenant, name })) : null)
@@ -17,7 +31,7 @@ function undo(title, verb, path, bodyOf, choice = null) {
   const refresh = () => preview(place, path, body())
   choice?.addEventListener('change', refresh)
   refresh()
-  dialog(title, [choice, place], verb, () => ask(path, { method: 'POST', body: body() }), ({ tenant, name }) => location.assign(prefixed(seriesPath(tenant, name))))
+  dialog(inTenant(title, body().tenant), [choice, place], verb, () => ask(path, { method: 'POST', body: body() }), ({ tenant, name }) => location.assign(prefixed(seriesPath(tenant, name))))
 }
 
 export const undoActions = {

@@ -1,5 +1,6 @@
 // The sign-in form. It appears at the requested URL, so that the user sees that page after signing in.
 
+import { perform } from './action.js'
 import { ask, Refused } from './api.js'
 import { element } from './elements.js'
 import { prefixed } from './prefix.js'
@@ -19,20 +20,17 @@ export function signIn(content) {
     element('label', { for: 'token' }, 'Token'), input, said, button,
     element('p', { class: 'note' }, 'An administrator can create a token with ', element('code', {}, 'finality api token add'),
       '. If ', element('code', {}, 'finality serve'), ' has printed a link that signs you in, open that.'))
+  const send = async () => {
+    await ask('/session', { method: 'POST', body: { token: input.value.trim() } })
+    location.reload()
+  }
   form.addEventListener('submit', async (event) => {
     event.preventDefault()
-    button.disabled = true
-    try {
-      await ask('/session', { method: 'POST', body: { token: input.value.trim() } })
-      location.reload()
-    } catch (error) {
-      if (!(error instanceof Refused)) throw error
-      said.replaceChildren(error.status === 401 || error.status === 403 ? 'This token is not valid, or it has expired.' : `${error.message}. ${error.detail}`)
-      button.disabled = false
-      input.focus()
-      input.select()
-    }
+    if (await perform(button, send, { place: said, progress: 'Signing in…' })) return
+    input.focus()
+    input.select()
   })
+  for (const open of document.querySelectorAll('dialog[open]')) open.close()
   content.replaceChildren(form)
   input.focus()
   offerIssuer(form)
@@ -59,7 +57,7 @@ export function offerSignOut() {
   out.hidden = !document.cookie.includes('finality_signed_in=')
 }
 
-out.addEventListener('click', async () => {
+out.addEventListener('click', () => perform(out, async () => {
   await ask('/session', { method: 'DELETE' })
   location.assign(prefixed('/'))
-})
+}, { progress: 'Signing out…' }))
