@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from finality.core.records import Record
 
 _BYTES = 300_000  # some two thousand events, which take 20 to 50 ms
+_MAX_NS = 500_000_000  # A voter that is busy for five seconds loses its lease.
 _FIRST = 20
 _LEAST = 4
 
@@ -24,6 +25,11 @@ class Portion:
         self.most = most
         self.least = least
         self.count = min(_FIRST, most)
+
+    def limit_time(self, records: int, took_ns: int) -> None:
+        """Read fewer records next time if processing this many took too long. Some events cost a hundred others."""
+        if took_ns > _MAX_NS:
+            self.count = max(1, min(self.count, records * _MAX_NS // took_ns))
 
     def learn(self, records: Sequence[Record]) -> None:
         """Adjust `count` to the size of the batch that was just read."""

@@ -4,8 +4,10 @@ A quarantined replica knows only that a quorum computed a different result, and 
 therefore says that the majority may be wrong, and nothing is repaired automatically.
 
 Entries that wait too long are a stall. Its cause is found by checking, in order, whether the vote store is reachable,
-enough voters are alive, enough of them agree, there is a leader, and enough of them have reached those entries. The
-lease holder raises this alert, or every replica if there is no lease holder.
+this process has time to vote, enough voters are alive, enough of them agree, there is a leader, and enough of them have
+reached those entries. The lease holder raises this alert, or every replica if there is no lease holder.
+
+A process that is busy reads the vote store rarely. What it has read is then too old to blame another voter or a clock.
 """
 
 from __future__ import annotations
@@ -19,6 +21,7 @@ from finality.core.log.genesis import Voters
 from finality.core.plurals import counted
 from finality.core.quorum.replica import Replica
 from finality.core.quorum.votes import HashAtIndex, PartitionView, quorum_clock, quorum_index
+from finality.workers.reconciler.reader_liveness import WINDOW_NS
 
 _CLOCK_NS = 5_000_000_000  # the tolerated clock skew; the clocks in the rows are up to a second old
 _TWIN_NS = 60 * 10**9  # A rolling restart may overlap two processes for this long.
@@ -39,7 +42,20 @@ class Alarms:
     `redis_trouble` returns the vote store's last error, and `is_backed` whether the site may publish.
     """
 
-    __slots__ = ("_index", "_is_backed", "_name", "_redis_trouble", "_replica", "_since", "_stall_ns", "_twin")
+    __slots__ = (
+        "_busy_until",
+        "_index",
+        "_is_backed",
+        "_looked_at",
+        "_name",
+        "_redis_trouble",
+        "_replica",
+        "_since",
+        "_stale_until",
+        "_stall_ns",
+        "_twin",
+        "_unread",
+    )
 
     def __init__(
         self,
@@ -57,6 +73,15 @@ class Alarms:
         self._index = -1
         self._since = 0
         self._twin: _Twin | None = None
+        self._looked_at: int | None = None
+        self._stale_until = 0  # until when the other voters' clocks may be from before a long step
+        self._busy_until = 0
+        self._unread = 0
+
+    def note_slow_fold(self, unread: int, now: int) -> None:
+        """Record that folding has kept this process from voting. It has yet to read `unread` input records."""
+        self._busy_until = now + self._stall_ns
+        self._unread = unread
 
     def note_own_row(self, view: PartitionView, boot: str, now: int) -> None:
         """Notice when a process with another boot ID has written this voter's row in Redis."""
@@ -77,6 +102,10 @@ class Alarms:
         """
         replica = self._replica
         voters = replica.tip.voters_of(replica.home.site)
+        clocks = {**clocks, self._name: wall}  # This voter runs, however old its own row is.
+        if self._looked_at is not None and now - self._looked_at > WINDOW_NS:
+            self._stale_until = now + WINDOW_NS
+        self._looked_at = now
         if replica.quarantine is not None:
             return [self._quarantined()]
         if not replica.window or replica.tip.index != self._index or not replica.agrees:
@@ -85,9 +114,10 @@ class Alarms:
         found = self._duplicate(now)
         if voters is None or replica.tip.active != replica.home:
             return found
-        found += self._clock(quorum_clock(clocks, voters.voters, voters.quorum), wall)
+        if now >= self._stale_until:
+            found += self._clock(quorum_clock(clocks, voters.voters, voters.quorum), wall)
         if speaks and now - self._since > self._stall_ns:
-            found.append(self._stalled(view, clocks, voters))
+            found.append(self._stalled(view, clocks, voters, now))
         return found
 
     def site_wide(self, warnings: Sequence[str]) -> list[Alert]:
@@ -147,13 +177,19 @@ class Alarms:
         )
         return [self._alert("CLOCK", cause, text)]
 
-    def _stalled(self, view: PartitionView | None, clocks: Mapping[str, int], voters: Voters) -> Alert:
+    def _stalled(self, view: PartitionView | None, clocks: Mapping[str, int], voters: Voters, now: int) -> Alert:
         alive = [voter for voter in voters.voters if voter in clocks]
         silent = ", ".join(voter for voter in voters.voters if voter not in clocks)
         first = self._replica.window[0]
         if view is None:
             cause = "REDIS"
             why = self._redis_trouble() or "Redis has given no answer"
+        elif now < self._busy_until:
+            cause = "BUSY"
+            why = (
+                f"this voter is busy with its input ({counted(self._unread, 'record', grouped=True)} left); leave it "
+                "running, because a restart repeats that work"
+            )
         elif len(alive) < voters.quorum:
             cause = "VOTERS"
             why = f"{counted(len(alive), 'voter')} running, but the quorum is {voters.quorum}; start {silent}"
