@@ -7,7 +7,7 @@ alert's current state, which is why the topic is compacted.
 | name | is open while | causes |
 | --- | --- | --- |
 | QUARANTINED | a replica's result differs from the quorum's | INPUT, FOLD |
-| STALLED | entries are pending and none is certified | VOTERS, BEHIND, SPLIT, REDIS, BACKING, LEADER, LOG |
+| STALLED | entries are pending and none is certified | VOTERS, BUSY, BEHIND, SPLIT, REDIS, BACKING, LEADER, LOG |
 | CLOCK | a machine's clock is far from the time of a quorum of voters | FAST, SLOW |
 | DUPLICATE_VOTER | two processes have served one voter and partition for over a minute | PROCESS |
 | RETENTION | a reader still needs records that have used up half of their retention | READER |
@@ -62,6 +62,7 @@ FAILURE_NAMES = (
 )
 # Self-monitoring raises these. They also travel as a `Failure`.
 MONITOR_NAMES = (
+    "COMPONENT_BUSY",
     "COMPONENT_STOPPED",
     "DEAD_LETTERS",
     "HEARTBEAT_FAILING",

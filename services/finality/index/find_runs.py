@@ -5,9 +5,11 @@ from __future__ import annotations
 from typing import Literal, NamedTuple
 
 from finality.index.database import Database
+from finality.index.filter_groups import kind_where
+from finality.index.job_query import JobQuery
 from finality.index.member_table import member_runs
 from finality.index.search_text import tag_of
-from finality.index.series_members import Member
+from finality.index.series_members import Activity, Member
 from finality.index.series_table import find_series_id
 
 _LATEST = 2**63 - 1
@@ -34,6 +36,22 @@ class RunQuery(NamedTuple):
     newest_first: bool = False
     member: Member | None = None
     tie: Literal["key", "place"] = "key"
+
+
+def activity_of(base: Database, tenant: str, series: str) -> Activity:
+    """Return how recently a series has run. Its missed slots count as runs."""
+    series_id = find_series_id(base, tenant, series)
+    sql = "select at from jobs indexed by jobs_by_series where series = ? and at <= ? order by at desc limit 1"
+    return Activity.of(lambda until: (base.execute(sql, (series_id, until)).fetchone() or (0,))[0], _LATEST)
+
+
+def count_runs(base: Database, tenants: frozenset[str], since: int) -> tuple[int, int]:
+    """Count the listed runs of these tenants that began at or after a time, and those of them without a series."""
+    kinds = kind_where(JobQuery(tenants=tenants))
+    where = f"kind in (select id from kinds where {kinds.sql}) and at >= ?"
+    sql = f"select count(*), count(series) from jobs indexed by jobs_by_kind_time where {where}"
+    total, named = base.execute(sql, (*kinds.values, max(0, min(since, _LATEST)))).fetchone()
+    return total, total - named
 
 
 def find_runs(base: Database, query: RunQuery) -> list[tuple[int, str]]:

@@ -78,6 +78,7 @@ class _Progress(NamedTuple):
     heard_s: float = 0.0
     rows: int | None = None
     is_far_behind: bool = False
+    entries: float = 0.0
 
 
 class JobIndex:
@@ -169,13 +170,18 @@ class JobIndex:
         """The number of log records that are not indexed yet, or -1 if that is unknown or understates the work."""
         return -1 if self._progress.is_far_behind else self._progress.behind
 
+    def entries_behind(self) -> float:
+        """An estimate of the certified entries that are not indexed yet."""
+        return self._progress.entries
+
     def heard_s(self) -> float:
         """The monotonic time at which the brokers last reported the end of the log."""
         return self._progress.heard_s
 
     def metrics(self) -> list[MetricSample]:
         """The metrics of the index."""
-        _, behind, _, rows, _ = self._progress
+        behind = self._progress.behind
+        rows = self._progress.rows
         if rows is None:
             return []
         return [MetricSample("finality_index_rows_total", rows), MetricSample("finality_index_lag_records", behind)]
@@ -293,9 +299,10 @@ class JobIndex:
         """Update the progress that other threads read. `count` records were indexed since the last call."""
         behind = follower.behind()
         backlog = self._backlog
-        backlog.update(count, behind, follower.entries_behind())
+        entries = follower.entries_behind()
+        backlog.update(count, behind, entries)
         is_far_behind = backlog.is_far or follower.is_holding
-        self._progress = _Progress(follower.leads(), behind, follower.heard_s(), follower.rows, is_far_behind)
+        self._progress = _Progress(follower.leads(), behind, follower.heard_s(), follower.rows, is_far_behind, entries)
         self.jobs.catching_up = backlog.reason
 
     def _follow(self) -> LogFollower:

@@ -1,6 +1,7 @@
 """A site loses its job index in virtual time, and the rebuild is held up. Each story needs a process of its own."""
 
 import json
+import re
 import sys
 import tempfile
 from contextlib import contextmanager
@@ -17,6 +18,7 @@ from promises.receivers import system_receiver, usual_receivers
 from promises.virtual.substitution import load_product
 
 BY_SERIES = {"groupBy": "series"}
+BUSY = r"the validator is busy: the job index is catching up with the certified log \(\d+ records left\)"
 CONTINUES = "finality.continues"
 STOP = Fault("stop", "validator", 0, 0)
 
@@ -74,7 +76,8 @@ def failures(teams):
     teams.run("acme", "new", "recovery")
     assert_sent(teams, ("resolved", "new"))
     teams.site.wait(120)
-    assert [row["type"].rpartition(".")[2] for row in teams.sent("operations")] == ["opened", "resolved"]
+    told = [(row["type"].rpartition(".")[2], "busy" in row["data"]["summary"]) for row in teams.sent("operations")]
+    assert told == [("opened", False), ("resolved", False), ("opened", True), ("resolved", True)], told
 
 
 def slots(teams):
@@ -103,7 +106,7 @@ def slots(teams):
         run_at_next_slot("healthy")
         assert_sent(teams, ("opened", "absent"))
         (alert,) = teams.sent("operations")
-        assert "rebuilding its job index" in alert["data"]["summary"], alert
+        assert re.search(BUSY, alert["data"]["summary"]), alert
     assert_sent(teams, ("opened", "routed"))
     rows = teams.command("report", "--since", "1h")["contracts"]
     counts = {row["contract"]: (row["runs"]["met"], row["runs"]["missed"]) for row in rows}

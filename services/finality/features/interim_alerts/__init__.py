@@ -1,4 +1,4 @@
-"""Alerts without the job index, while that is being rebuilt.
+"""Alerts without the job index, while that is being rebuilt or the validator has a backlog.
 
 Start with `misses.py`, which gives the outbox the misses that need no history. `unread_entries.py` reads the certified
 log for it, `linked_runs.py` holds back the jobs that another may have retried, and `slots.py` reports empty slots.

@@ -7,6 +7,8 @@ from typing import NamedTuple
 
 from finality.core.event import CONTINUES
 from finality.core.log.read_entries import CertifiedEntry
+from finality.index.linked_jobs import named_jobs
+from finality.index.read_index import IndexReader
 from finality.index.run_merging import decode_run
 from finality.index.runs import StoredRun
 from finality.index.successors import links_of_run
@@ -22,6 +24,12 @@ class FoundMiss(NamedTuple):
     certified: CertifiedEntry
     run: StoredRun
     settling_since_ns: int
+
+
+def is_linked_in(jobs: IndexReader, job: str) -> bool:
+    """Whether the entries that the job index has so far link a job to another."""
+    row = jobs.job(job)
+    return bool((row is not None and links_of_run(row.run)) or jobs.ask(named_jobs, [job]))
 
 
 class LinkedRuns:

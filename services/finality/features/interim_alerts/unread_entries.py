@@ -25,17 +25,19 @@ _Blocks = Iterator[list[CertifiedEntry]]
 class UnreadEntries:
     """Follows the log from its last saved state, and reads backwards from there to `cursors` whenever it has time.
 
+    `processed_ns` is when the newest entry before the cursors was certified.
+
     A partition without a cursor is not read. After any error, close this object and create another.
     """
 
     def __init__(self, site: OpenSite, cursors: Mapping[int, Mark]) -> None:
-        self._cursors = {partition: mark.number for partition, mark in cursors.items()}
-        self._processed_ns = max((mark.at for mark in cursors.values()), default=0) * NS_PER_MS
+        self.cursors = cursors
+        self.processed_ns = max((mark.at for mark in cursors.values()), default=0) * NS_PER_MS
         self._reached_ns: dict[int, int] = {}  # how far back each partition of `_earlier` has been read
         self._earlier = deque[tuple[int, _Blocks]]()
         starts = {partition: _saved_start(site, partition) for partition in cursors}
         for partition, start in starts.items():
-            if start is not None and position_of(start.tip.epoch, start.tip.index) > self._cursors[partition]:
+            if start is not None and position_of(start.tip.epoch, start.tip.index) > cursors[partition].number:
                 blocks = blocks_before(site.kafka, site.names.topic("log"), partition, start.offset, start.tip)
                 self._earlier.append((partition, blocks))
         self._log = LogReader(*open_log(site, starts))
@@ -47,10 +49,10 @@ class UnreadEntries:
 
     @property
     def read_since_ns(self) -> int:
-        """The time after which `read` has returned the entries of all partitions. It is `LATEST` while it is behind."""
+        """The time after which `read` has returned the unread entries of all partitions, or `LATEST` if it lags."""
         if self._log.lag() != 0:
             return LATEST
-        return max([self._processed_ns, *(self._reached_ns.get(partition, LATEST) for partition, _ in self._earlier)])
+        return max((self._reached_ns.get(partition, LATEST) for partition, _ in self._earlier), default=0)
 
     def read(self) -> list[tuple[int, list[CertifiedEntry]]]:
         """Return some blocks, each as its partition and its unread entries. New blocks come before earlier ones."""
@@ -78,7 +80,7 @@ class UnreadEntries:
         self._log.close()
 
     def _unread(self, partition: int, entries: list[CertifiedEntry]) -> list[CertifiedEntry]:
-        cursor = self._cursors[partition]
+        cursor = self.cursors[partition].number
         return [entry for entry in entries if position_of(entry.epoch, entry.number) > cursor]
 
 

@@ -83,6 +83,7 @@ class ScheduleChecker:
         self._unmatched: deque[tuple[Begun, bool]] = deque()  # The flag marks a run of a replaced version.
         self._schedules: dict[str, ContractSchedule] = {}  # by checkpoint ID
         self._matched: set[str] = set()  # These schedules have taken runs, and have not sent their evidence.
+        self._is_matching = False  # whether the last batch of input still has runs to match or evidence to send
         self._unsaved: set[str] = set()
         self._retired: set[str] = set()
         self._closing: set[str] = set()  # A replaced version of these contracts selects other runs, and has open slots.
@@ -131,6 +132,11 @@ class ScheduleChecker:
         has_read &= not any(schedule is not None and schedule.runs_need_evidence for schedule in waiting)
         return bool(self._review_at) and has_read and not self._shared.unsent and not self._unmatched
 
+    @property
+    def unread(self) -> int:
+        """The number of input records that the checker has yet to read, as far as that is known."""
+        return self._long_past.unread + (self._runs.unread if self._runs is not None else 0)
+
     def watch(self, contracts: Iterable[Contract], history: ContractHistory | None = None) -> None:
         """Set the contracts whose schedules are checked. Raises `DependencyError`.
 
@@ -155,20 +161,26 @@ class ScheduleChecker:
         """Read new input, detect missed slots and send the resulting events. Return the number of runs and misses
         found.
 
-        After a `DependencyError`, call it again.
+        A batch of input may take several steps, and each of them counts as at least one run, so that the caller does
+        not sleep. After a `DependencyError`, call it again.
         """
         if (runs := self._runs) is None:
             return 0
+        if not self._is_matching:
+            self._reread(self._earlier)
+            self._reread(self._recent)
+            try:
+                runs = self._read_input(runs)
+            except IntegrityFault as fault:
+                if fault.name != "RETENTION_OVERTOOK":
+                    raise
+                self._open_input()
+                return 0
+        self._is_matching = True
         found = self._match_runs()
-        found += sum(self._reread(rereader) for rereader in (self._earlier, self._recent))
-        try:
-            runs = self._read_input(runs)
-        except IntegrityFault as fault:
-            if fault.name != "RETENTION_OVERTOOK":
-                raise
-            self._open_input()
-            return found
-        found += self._match_runs()
+        if self._unmatched or self._matched:
+            return max(found, 1)
+        self._is_matching = False
         if (gaps := runs.ticks.gaps) and gaps[-1] != self._reviewed_gap:
             for ident, schedule in self._schedules.items():
                 schedule.review(gaps[-1])
@@ -354,22 +366,25 @@ class ScheduleChecker:
         for batch, is_former in ((found, False), (runs.former_runs, True)):
             self._unmatched.extend((begun, is_former) for begun in batch if serves((begun.tenant, begun.contract)))
 
-    def _reread(self, rereader: Rereader) -> int:
+    def _reread(self, rereader: Rereader) -> None:
         begun, complete = rereader.step(self._shared.versions.current)
         self._unmatched.extend((one, False) for one in begun)
         for place, blind_until in complete.items():
             if (ident := timetable_id(*place)) in self._schedules:
                 with self._working_on(ident) as schedule:
                     schedule.blind_until = max(schedule.blind_until, blind_until)
-        return self._match_runs()
 
     def _match_runs(self) -> int:
         """Match the runs that have been read to their slots.
 
-        If the job index is unavailable, the rest wait for the next step, and no slot is decided before them.
+        If the time is up or the job index is unavailable, the rest wait for the next step, and no slot is decided
+        before them.
         """
         found = 0
+        end = self._clock.monotonic_ns() + STEP_BUDGET_NS
         while self._unmatched:
+            if self._clock.monotonic_ns() >= end:
+                return found
             (tenant, name, run), is_former = self._unmatched[0]
             ident = timetable_id(tenant, name)
             if ident in self._schedules and (not is_former or ident in self._closing):
@@ -383,10 +398,13 @@ class ScheduleChecker:
                     else:
                         found += self._schedules[ident].take(run, rivals)
             self._unmatched.popleft()
-        for ident in sorted(self._matched & self._schedules.keys()):
+        self._matched &= self._schedules.keys()
+        for ident in sorted(self._matched):
             with self._working_on(ident) as schedule:
                 schedule.send_evidence()
-        self._matched.clear()
+            self._matched.remove(ident)
+            if self._clock.monotonic_ns() >= end:
+                break
         return found
 
     def _await_changes(self, changes: dict[Place, tuple[int, int]]) -> None:

@@ -8,7 +8,7 @@ from finality.calendar.days_off import NEVER
 from finality.core.batch_size import Portion
 from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.errors import IntegrityFault
-from finality.core.interfaces import Clock, RecordReader
+from finality.core.interfaces import Clock, RecordReader, unread_of
 from finality.core.log.commands import decode_command
 from finality.core.log.packs import single_records
 from finality.core.log.ticks import Completeness
@@ -49,6 +49,7 @@ class InputRuns:
         self._held: list[Record] = []
         self._at_head = set(at_head)
         self._reader = reader
+        self._partitions = partitions
         self.ticks = Completeness(partitions)
         self._runs = BegunRuns(memory_ns)
         self._former_runs = BegunRuns(memory_ns)
@@ -58,6 +59,11 @@ class InputRuns:
     def log_time(self) -> int:
         """The time up to which all partitions have been read, in ns UTC, or 0 if it is not known yet."""
         return self.ticks.log_time
+
+    @property
+    def unread(self) -> int:
+        """The number of records between the reader's positions and the known ends of the partitions."""
+        return sum(unread_of(self._reader, partition) or 0 for partition in range(self._partitions))
 
     @property
     def is_full(self) -> bool:

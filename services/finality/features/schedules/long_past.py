@@ -42,6 +42,11 @@ class LongPast:
         """The contracts that wait for old input."""
         return {place for group in self._groups for place in group.places}
 
+    @property
+    def unread(self) -> int:
+        """The number of records that the second reader has yet to read."""
+        return self._runs.unread if self._runs is not None else 0
+
     def plan(self, starts: Mapping[Place, int], now_ns: int) -> int:
         """Group the contracts by the time from which each needs the input, and return where the main reader starts."""
         self.close()

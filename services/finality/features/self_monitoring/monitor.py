@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import threading
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from math import inf
 from secrets import token_hex
@@ -39,7 +39,7 @@ from finality.features.self_monitoring.monitor_liveness import (
     missing_parts,
     sender_of,
     stopped,
-    with_rebuild,
+    with_backlog,
 )
 from finality.features.self_monitoring.new_dead_letters import NewDeadLetters
 from finality.features.self_monitoring.notifier import SYSTEM_ALERTS, Notifier
@@ -81,16 +81,22 @@ class _Outbox(NamedTuple):
     cursors: Mapping[int, Place] = {}
 
 
+class _Backlog(NamedTuple):
+    """What the validator had yet to work through at the monotonic time `at_s`."""
+
+    at_s: float = -inf
+    text: str = ""
+
+
 class Monitor:
     """Checks the health of the site, and sends the system alerts and the heartbeat if it is the monitor chosen for
     that.
 
     `component` is "validator" or "api". The lock keeps `close` from running during a step, and is never held during
-    I/O. A validator sets `is_rebuilding` while it sends alerts without its job index.
+    I/O.
     """
 
     def __init__(self, shared: Shared, component: str, clock: Clock) -> None:
-        self.is_rebuilding = False
         self._shared = shared
         self._clock = clock
         self._ident = token_hex(6)
@@ -101,6 +107,7 @@ class Monitor:
             shared.site, component, self._now(), 0, has_receivers=bool(shared.context.alerts.receivers)
         )
         self._outbox = _Outbox()
+        self._backlog = _Backlog()
         self._probe = Probe()
         self._dead_letters = NewDeadLetters(self._now())
         self._presence_clock = PresenceClock()
@@ -123,6 +130,11 @@ class Monitor:
         elif self._seconds() - self._outbox.at_s >= _STEP_S:
             cursors = {partition: (row.epoch, row.index) for partition, row in alerting.cursors().items()}
             self._outbox = _Outbox(self._seconds(), alerting.receivers(), cursors)
+
+    def observe_backlog(self, describe: Callable[[], str]) -> None:
+        """Note the validator's backlog. It calls this in each step in which its job index works."""
+        if self._seconds() - self._backlog.at_s >= _STEP_S:
+            self._backlog = _Backlog(self._seconds(), describe())
 
     def step(self) -> None:
         """Run one round of checks and deliveries.
@@ -227,7 +239,8 @@ class Monitor:
         if has_kafka and not self._presence.is_alive(now):  # Another monitor may have taken over meanwhile.
             self._resign()
         if has_kafka or not self._presence.at:
-            presence = replace(self._presence, is_notifying=self._is_notifying(), is_rebuilding=self.is_rebuilding)
+            backlog = self._backlog.text if self._seconds() - self._backlog.at_s < _STUCK_S else ""
+            presence = replace(self._presence, is_notifying=self._is_notifying(), backlog=backlog)
             receivers = context.alerts.receivers
             presence = replace(presence, has_receivers=bool(receivers), not_told=who_is_not_told(receivers))
             self._announce(replace(presence, at=now, findings=tuple(found)))
@@ -242,13 +255,11 @@ class Monitor:
             return
         if has_kafka:
             presences = self._presences()
-            found = [
-                one for row in presences.values() if row.site == site and row.is_alive(now) for one in row.findings
-            ]
+            alive = [row for row in presences.values() if row.site == site and row.is_alive(now)]
+            found = [one for row in alive for one in row.findings]
             if context.alerts.receivers:
                 found += missing_parts(presences.values(), site, self._active.name(), context.sites, now)
-            if any(row.site == site and row.is_alive(now) and row.is_rebuilding for row in presences.values()):
-                found = list(map(with_rebuild, found))
+            found = with_backlog(found, alive)
             if self._active.is_here():
                 found += takeover_notice(self._active.epoch(), self._notes.notes, now)
         if self._notifier is None:

@@ -20,17 +20,17 @@ _EFFECTS = {
     "executor": "no executor is running, so no action is carried out",
     "api": "no API is running or able to store reports, so reports over HTTP cannot arrive",
 }
-_REBUILDING = (
-    "the validator is rebuilding its job index, so it sends only new misses that need no history; recoveries and "
-    "all other alerts follow afterwards, and its log shows the progress"
+_BUSY = (
+    "the validator is busy: {backlog}. Recoveries and the alerts that need earlier runs wait for that; leave it "
+    "running, because a restart makes the wait longer"
 )
 
 
 class Presence(msgspec.Struct, frozen=True):
     """A monitor's liveness record.
 
-    Times are ms UTC. `is_notifying` is true for the validator that sends the job alerts. `is_rebuilding` is true
-    instead while it sends only those that need no job index. `not_told` is `who_is_not_told` for its settings.
+    Times are ms UTC. `is_notifying` is true for the validator that sends the job alerts. `backlog` describes what
+    the lease holder has yet to work through. `not_told` is `who_is_not_told` for its settings.
     """
 
     site: str
@@ -41,7 +41,7 @@ class Presence(msgspec.Struct, frozen=True):
     findings: tuple[MonitorProblem, ...] = ()
     has_stopped: bool = False
     has_receivers: bool = False
-    is_rebuilding: bool = False
+    backlog: str = ""
     not_told: str = ""
 
     def is_alive(self, now: int) -> bool:
@@ -104,9 +104,13 @@ def stopped(component: str) -> MonitorProblem:
     return MonitorProblem("COMPONENT_STOPPED", component, f"{_EFFECTS[component]}; start it, or check its log")
 
 
-def with_rebuild(problem: MonitorProblem) -> MonitorProblem:
-    """Reword the problem of a stopped validator for one that is rebuilding its job index."""
-    return replace(problem, text=_REBUILDING) if problem == stopped("validator") else problem
+def with_backlog(problems: list[MonitorProblem], alive: abc.Iterable[Presence]) -> list[MonitorProblem]:
+    """If the site's validator has a backlog, report that in place of the problems that it explains."""
+    backlog = next((row.backlog for row in alive if row.backlog), "")
+    if not backlog:
+        return problems
+    others = [row for row in problems if row != stopped("validator") and row.name != "PROBE_LOST"]
+    return [*others, MonitorProblem("COMPONENT_BUSY", "validator", _BUSY.format(backlog=backlog))]
 
 
 def missing_parts(

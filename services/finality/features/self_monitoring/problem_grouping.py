@@ -90,6 +90,8 @@ class MonitorProblem(msgspec.Struct, frozen=True):
             return f"site/{self.subject}"
         if self.name == "SITE_TAKEOVER":
             return f"takeover/{self.subject}"
+        if self.name == "COMPONENT_BUSY":  # An open alert keeps its text, so a component that then stops needs another.
+            return f"busy/{self.subject}"
         if self.name in (*_BY_SUBJECT, *_LATE_REPORTS):
             return f"{self.name.partition('_')[0].lower()}/{self.subject}"
         return self.name.lower()

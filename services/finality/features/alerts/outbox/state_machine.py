@@ -38,6 +38,8 @@ _SWEEP_MS = 3_600_000
 _LONGEST_STOP_MS = 90 * 86_400_000
 _RETRY_MS = 5_000
 _MANY = 200  # An alert with more misses is brought up to date less often, so that a storm takes linear time.
+_MAX_PAUSE_MS = 20_000
+_STORM_MS = 30_000  # During a backlog, a storm is over once no miss has joined it for this long.
 _Why = Literal["recovered", "repaired", "aged", "closed"]
 
 
@@ -76,6 +78,8 @@ class Outbox:
         self._open = OpenAlerts(self.alerts)
         self.conditions = Conditions(quiet, self.alerts, self.misses, self._open, self._bursts, self.mark_changed)
         self._held: set[str] = set()
+        self._is_behind = False
+        self._slowed: set[str] = set()  # the alerts that wait for the end of a backlog
         self._started = now_ms
         self._sequence = 0
         self._sweep_at = now_ms + _SWEEP_MS
@@ -256,6 +260,15 @@ class Outbox:
                 miss.route = route
             self._touch(miss)
 
+    def note_backlog(self, is_behind: bool) -> None:
+        """Record whether more misses may be waiting to be read. Meanwhile, the alerts of a storm change less often."""
+        self._is_behind = is_behind
+        if not is_behind:
+            for ident in self._slowed & self.alerts.keys():
+                self._not_before[ident] = 0
+                self._wake(ident)
+            self._slowed.clear()
+
     def mark_changed(self, idents: Collection[str]) -> None:
         """Mark these alerts as changed, usually by a receiver's response."""
         self.changed.update(idents)
@@ -387,8 +400,8 @@ class Outbox:
     def _place(self, miss: Miss, now_ms: int) -> None:
         ident, miss.incident = grouping.alert_for(miss, self.misses, self.alerts)
         series = miss.series if miss.by_series else ""
-        if series and ident == grouping.own_alert(miss) and not self._open.has_room(miss.tenant, ident):
-            ident = ident_of(miss.tenant, miss.contract, miss.cause, "", miss.route)
+        if series and ident == grouping.own_alert(miss) and self._must_share(miss, ident):
+            ident = _shared_alert(miss)
             series = ""
         new = StoredAlert(miss.tenant, miss.contract, miss.cause, series=series, receivers=miss.route)
         alert = self.alerts.setdefault(ident, new)
@@ -415,6 +428,22 @@ class Outbox:
         miss.joined = (is_waiting and miss.joined) or now_ms
         self._renumber(miss, now_ms)
         self._touch(miss)
+
+    def _must_share(self, miss: Miss, own: str) -> bool:
+        """Whether a miss belongs in the alert of its contract, although its series should have its own.
+
+        That is so beyond the tenant's limit, and for the rest of that storm if the series has already recovered.
+        """
+        if not self._open.has_room(miss.tenant, own):
+            return True
+        has_own = own in self.alerts and self.alerts[own].is_open
+        return bool(miss.end_reason) and not has_own and self._is_overflow(_shared_alert(miss))
+
+    def _is_overflow(self, ident: str) -> bool:
+        """Whether a contract's alert is open, and has taken the misses of series beyond the tenant's limit."""
+        alert = self.alerts.get(ident)
+        latest = self.misses.latest("alert", (ident, alert.turn)) if alert is not None and alert.is_open else None
+        return latest is not None and latest.by_series
 
     def _keep_unsent_ending(self, ident: str, alert: StoredAlert) -> None:
         """Keep the unrecovered misses of an alert that has returned before any receiver heard of its ending.
@@ -509,7 +538,7 @@ class Outbox:
             if alert.is_summary
             else self.misses.find("alert", (ident, alert.turn))
         )
-        self._not_before[ident] = now_ms + len(own) // 4 if len(own) > _MANY else 0
+        self._pause(ident, len(own), now_ms)
         leaving = [(at, miss) for miss in own if (at := grouping.leaves_at(miss, self._quiet)) is not None]
         self.end([miss for at, miss in leaving if at <= now_ms], "aged", now_ms)
         deciding = {miss.key for miss in grouping.deciding_misses(own)}
@@ -528,11 +557,24 @@ class Outbox:
             return min((at for at, _ in leaving if at > now_ms), default=None)
         elif grouping.is_held(alert, own, self.misses):
             self._held.add(ident)
+        elif self._is_behind and (alert.is_summary or len(own) > _MANY) and now_ms < alert.last_added_ms + _STORM_MS:
+            self._slowed.add(ident)  # The unread misses of this storm would open another alert.
+            return alert.last_added_ms + _STORM_MS
         elif now_ms < (at := grouping.ends_at(alert, own, self._quiet, self._started)):
             return at
         else:
             alert.end(now_ms, grouping.ending_of(own))
         return None
+
+    def _pause(self, ident: str, count: int, now_ms: int) -> None:
+        """Delay the next refresh of an alert with `count` misses, because each one walks through all of them."""
+        if count <= _MANY:
+            self._not_before[ident] = 0
+        elif self._is_behind:
+            self._not_before[ident] = now_ms + min(2 * count, _MAX_PAUSE_MS)
+            self._slowed.add(ident)
+        else:
+            self._not_before[ident] = now_ms + count // 4
 
     def _is_closed(self, alert: StoredAlert | None) -> bool:
         return alert is not None and alert.id in self._closings and self._closings[alert.id].opened == alert.opened
@@ -579,6 +621,10 @@ class Outbox:
             elif name not in configured:
                 audience.append((Receiver(name, None), own))
         return audience
+
+
+def _shared_alert(miss: Miss) -> str:
+    return ident_of(miss.tenant, miss.contract, miss.cause, "", miss.route)
 
 
 def _is_unadopted(alert: StoredAlert) -> bool:

@@ -7,7 +7,6 @@ from msgspec.structs import replace
 from finality.core.contracts.contract import AlertRules, Contract
 from finality.core.error_line import error_line
 from finality.core.event import ENDED, NO_QUERY
-from finality.core.job_key import parse_job_key
 from finality.core.jobs.entry_flags import GAP_IN_REPORTS
 from finality.features.alerts.alert_state import UNFINISHED, BrokenJob, described
 from finality.features.alerts.problem import ENDINGS, Problem
@@ -34,7 +33,7 @@ def problem_of(cause: str, row: Row, text: str = "", rules: AlertRules | None = 
     chain = f", chain {row.chain.hex()[:16]}…" if row.chain is not None else ""
     return Problem(
         cause=cause,
-        tenant=parse_job_key(run.job).tenant,
+        tenant=run.origin[0],
         contract=run.contract[0],
         job=run.job,
         owed={name: run.expected.get(name, "") for name in run.delta},

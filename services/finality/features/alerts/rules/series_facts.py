@@ -5,11 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 
 from finality.features.series.rename_detection import successor_of
-from finality.index.find_runs import RunQuery
+from finality.index.find_runs import RunQuery, activity_of
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader, Row
-from finality.index.runs import LATEST, StoredRun
-from finality.index.series_members import Activity
+from finality.index.runs import StoredRun
 from finality.index.timeline.records import MissFacts, Success
 from finality.index.timeline.standing import streak_of
 from finality.index.timeline.verdicts import Verdict
@@ -47,13 +46,8 @@ class SeriesFacts:
 
     def is_recurring(self, tenant: str, series: str) -> bool:
         """Whether a series has run on three different days."""
-
-        def latest_start(until: int) -> int:
-            rows = self._jobs.runs(RunQuery(tenant, 1, series, until=until, newest_first=True))
-            return min(rows[0].run.began, until) if rows else 0
-
         if (tenant, series) not in self._recurring:
-            self._recurring[tenant, series] = Activity.of(latest_start, LATEST).third_day > 0
+            self._recurring[tenant, series] = self._jobs.ask(activity_of, tenant, series).third_day > 0
         return self._recurring[tenant, series]
 
     def has_run(self, tenant: str, series: str, labels: tuple[str, ...]) -> bool:
