@@ -124,8 +124,10 @@ def alert_row(row: Listed) -> dict[str, Any]:
     notification = news_of(alert, alert.turn, True, "")._replace(
         affected=alert.affected, affected_count=alert.affected_count
     )
-    if alert.is_summary and not notification.number:  # A summary can stay open after its last series has left.
-        notification = notification._replace(number=alert.affected_count or alert.most)
+    count = alert.count
+    if alert.is_summary:  # One member can hold thousands of series, and a summary can outlast its last member.
+        count = count and max(count, alert.affected_count)
+        notification = notification._replace(number=count or alert.affected_count or alert.most)
     notification = notification.led_by_failing_job()
     root = alert.root or next(iter(alert.worst), None)
     # A notice collects the slots of all contracts, and the one that opened it may have been settled since.
@@ -139,7 +141,7 @@ def alert_row(row: Listed) -> dict[str, Any]:
         "contract": contract,
         **({"series": alert.series} if alert.series else {}),
         **({"summary": True} if alert.is_summary else {}),
-        "jobs": alert.count,
+        "jobs": count,
         "opened": iso(alert.opened),
         "silence": row.silence,
         "worst": list(map(_job_row, alert.worst)),
