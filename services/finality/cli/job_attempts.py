@@ -18,6 +18,7 @@ from finality.core.event import ENDED
 from finality.core.plurals import counted
 
 _COLUMNS = ("attempt", "started", "duration", "phase", "result", "decides")
+_MAX_AMENDMENTS = 20
 _BOOKKEEPING = frozenset(("amends", "arrived", "class", "index", "kind", "sender", "time"))
 
 
@@ -37,11 +38,14 @@ def show_attempts(attempts: Sequence[ListedAttempt]) -> None:
 
 
 def show_amendments(history: Sequence[Mapping[str, Any]]) -> None:
-    """Print what each amendment with a known sender has changed."""
-    for before, entry in pairwise([{}, *(entry for entry in history if "outcome" in entry)]):
-        if "sender" in entry:
-            origin = f"an event from {entry['sender']}, which arrived at {rfc3339(int(entry['arrived']))}"
-            typer.echo(plain(f"amended by {origin}: {_changes(before, entry)}"))
+    """Print what each of the latest amendments with a known sender has changed."""
+    outcomes = [entry for entry in history if "outcome" in entry]
+    amendments = [(before, entry) for before, entry in pairwise([{}, *outcomes]) if "sender" in entry]
+    if (omitted := len(amendments) - _MAX_AMENDMENTS) > 0:
+        typer.echo(f"{counted(omitted, 'earlier amendment', grouped=True)} not shown; --json lists all")
+    for before, entry in amendments[-_MAX_AMENDMENTS:]:
+        origin = f"an event from {entry['sender']}, which arrived at {rfc3339(int(entry['arrived']))}"
+        typer.echo(plain(f"amended by {origin}: {_changes(before, entry)}"))
 
 
 def _changes(before: Mapping[str, Any], entry: Mapping[str, Any]) -> str:

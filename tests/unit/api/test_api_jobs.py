@@ -148,6 +148,15 @@ def test_history_returns_every_entry_of_the_job(case: ApiCase, client: TestClien
     assert len(told) > 1
 
 
+def test_history_is_paged_backwards_from_the_newest_entry(client: TestClient[Any]) -> None:
+    path = "/api/v1/jobs/acme/canonical/nightly/training/fraud-0310/history"
+    *earlier, newest = client.get(path).json()
+    assert client.get(path, params={"limit": 1}).json() == [newest]
+    assert client.get(path, params={"limit": 500, "before": newest["index"]}).json() == earlier
+    assert client.get(path, params={"before": earlier[0]["index"]}).json() == []
+    assert client.get(path, params={"limit": 0}).status_code == 400
+
+
 def test_job_of_another_tenant_gives_the_same_404_as_a_missing_one(client: TestClient[Any]) -> None:
     who = {"x-who": "umbra"}
     assert {job["tenant"] for job in client.get("/api/v1/jobs", headers=who).json()["jobs"]} == {"umbra"}

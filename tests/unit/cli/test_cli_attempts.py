@@ -102,6 +102,17 @@ def test_each_amendment_says_what_it_changed(capsys):
     ]
 
 
+def test_only_the_latest_amendments_are_printed(capsys):
+    part = Partition({"settle": "none"}, fold=5)
+    for attempt in range(1, 26):
+        part.event("FAILED", attempt=attempt, at=attempt)
+    origin = {"sender": "local", "arrived": str(START)}
+    show_amendments([entry | (origin if entry["kind"] == "amendment" else {}) for entry in part.entries])
+    omitted, *lines = lines_of(capsys.readouterr().out)
+    assert omitted == "4 earlier amendments not shown; --json lists all"
+    assert [line.partition("Z: ")[2] for line in lines] == [f"attempt {one} reported FAILED" for one in range(6, 26)]
+
+
 @pytest.mark.parametrize(("marks", "shown"), [([], "CANCELLED"), (["CUT_SHORT"], "CANCELLED, a miss")])
 def test_the_list_says_if_a_cancelled_run_is_a_miss(marks, shown):
     job = {"key": JOB, "ended": "", "phase": "CANCELLED", "outcome": "CANCELLED", "delta": {}, "marks": marks}

@@ -52,6 +52,10 @@ Key = Annotated[
         )
     ),
 ]
+HistoryLimit = Annotated[
+    int | None, Parameter(ge=1, le=10_000, description="The number of newest entries to list. The default is all.")
+]
+Before = Annotated[int | None, Parameter(ge=0, description="List only the entries with a lower `index`.")]
 Ask = Request[Any, Any, Any]
 
 
@@ -114,10 +118,15 @@ def job_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         return _with_notes(backend, row, state_of(entries[-1].entry, proof_of(entries[-1], partition, backend.site)))
 
     @get("/jobs/{key:str}/history", summary="Get a job's history", responses=may_answer(404), sync_to_thread=True)
-    def history(request: Ask, key: Key) -> list[HistoryEntry]:
-        """Lists all certified entries of a job, oldest first."""
+    def history(request: Ask, key: Key, limit: HistoryLimit = None, before: Before = None) -> list[HistoryEntry]:
+        """Lists the certified entries of a job, oldest first.
+
+        With `limit`, it lists only the newest ones. For the page before, set `before` to the first entry's `index`.
+        """
         job, row = visible_job(backend, authenticated_principal(request), key)
-        return [history_entry(one) for one in backend.runs.history(job, row.partition).entries]
+        entries = backend.runs.history(job, row.partition).entries
+        earlier = [one for one in entries if before is None or one.number < before]
+        return [history_entry(one) for one in earlier[-(limit or len(entries)) :]]
 
     @get(
         "/jobs/{key:str}/orders", summary="List a job's action requests", responses=may_answer(404), sync_to_thread=True
