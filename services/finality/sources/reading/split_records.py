@@ -36,6 +36,7 @@ _OUTSIDE = _BLANK + b"[],"  # bytes that may appear between the records of an ar
 _BETWEEN = re.compile(r"[\s,\[\]\x1a\x1e\x00\ufeff]*")
 # Ends at the closing quote, or at the end of the text: every opening quote matches, so that time stays linear.
 _QUOTED = re.compile(rb'"(?:[^"\\]++|\\.)*+(?:"|\\?\Z)', re.DOTALL)
+_JSON_START = re.compile(rb'[\s\x1a\x1e]*+[][{},:"]')
 _KEPT = 512  # Enclosing fields of up to this many bytes are always copied to each list entry.
 _REPEATED = 16 << 20  # A longer field is copied only if all its copies fit into this many bytes.
 _scan = JSONDecoder().raw_decode
@@ -55,7 +56,7 @@ def read_lines(path: Path, skip_blank: bool = True) -> Iterator[Reading]:
         for number, line, size in _lines(file, content, MAX_BYTES):
             line = line.rstrip(b"\r\n")
             if (line and not line.isspace()) or not skip_blank:
-                yield Reading(line, (), f"{path.name}:{number}", _too_large(size))
+                yield Reading(line, (), f"{path.name}:{number}", too_large(size))
 
 
 def read_json(path: Path, pages: Sequence[str] = (), lists: Sequence[str] = ()) -> Iterator[Reading]:
@@ -85,19 +86,36 @@ def _opened(path: Path) -> InputFile:
 
 
 def _lines(file: InputFile, content: BufferedIOBase, limit: int) -> Iterator[tuple[int, bytes, int]]:
-    """Yield the number, content and full size of each line. Bytes beyond the limit are counted but dropped."""
+    """Yield the number, content and full size of each line. A line that is too long is counted, but cut short.
+
+    Only a line that can be a part of a JSON document may be longer than a record, up to `limit`.
+    """
     number = 0
-    while line := fetch(file, lambda: content.readline(limit + 2)):
+    first_limit = min(limit, MAX_BYTES)
+    while line := fetch(file, lambda: content.readline(first_limit + 2)):
         number += 1
-        size = len(line)
-        end = line[-1:]
-        while size > limit and end != b"\n" and (more := fetch(file, lambda: content.readline(1 << 20))):
-            size = size + len(more)
-            end = more[-1:]
-        yield number, line, size
+        if len(line) > first_limit and not line.endswith(b"\n"):
+            yield number, *_rest_of_line(file, content, line, limit if _JSON_START.match(line) else 0)
+        else:
+            yield number, line, len(line)
 
 
-def _too_large(size: int) -> str:
+def _rest_of_line(file: InputFile, content: BufferedIOBase, start: bytes, limit: int) -> tuple[bytes, int]:
+    """Return a line with its size, or only its start if it is longer than `limit`."""
+    parts = [start]
+    size = len(start)
+    while more := fetch(file, lambda: content.readline(1 << 20)):
+        size += len(more)
+        parts.append(more)
+        if size > limit + 2:
+            del parts[1:]
+        if more.endswith(b"\n"):
+            break
+    return b"".join(parts), size
+
+
+def too_large(size: int) -> str:
+    """Return why a record of this size is rejected, or "" if it is within the limit."""
     return f"{size_text(size)}, at most {size_text(MAX_BYTES)} a record" if size > MAX_BYTES + 1 else ""
 
 
@@ -136,6 +154,12 @@ def _documents(file: InputFile, limit: int = 0) -> Iterator[Reading]:
         begun = False
         document = _Open()
         for number, line, size in _unframed(_lines(file, content, limit)):
+            if size > MAX_BYTES + 1 and not _JSON_START.match(line):
+                yield from _broken(document, file.name) if document.parts else ()
+                yield Reading(line[:_KEPT], (), f"{file.name}:{number}", too_large(size))
+                continue
+            if size > max(limit, len(line)) and _JSON_START.match(line):
+                raise UsageError(_no_end(file, limit))
             part = line.strip(_BLANK)
             if not part or (not begun and part[:1] == b"#"):
                 continue
