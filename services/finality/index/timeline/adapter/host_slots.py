@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from functools import lru_cache
-from itertools import pairwise
+from itertools import islice, pairwise
 
 from finality.calendar.compiled import Schedule, is_rolling, schedule_of
 from finality.calendar.pattern import ScheduleError
@@ -18,6 +19,8 @@ from finality.index.timeline.records import HostSlots
 HOST = "host"
 _SLOTS = 6  # Hosts are compared in a run's own slot and in the five before it.
 _MINUTE = 60 * 10**9
+_CACHED = 8_192
+_SAMPLED_FROM = 20_000 * DAY  # Any date will do, because it affects only the cost of a search.
 
 
 def may_have_parallel_hosts(run: StoredRun, contract: Contract | None) -> bool:
@@ -89,13 +92,10 @@ def _bounds(schedule: Schedule, start: int) -> tuple[int, ...]:
 
     A slot begins a little before its time, because a host's clock can be ahead.
     """
-    span = _SLOTS * _MINUTE
+    span = _first_span(schedule)
     while True:
-        slots = []
-        for slot in schedule.slots(max(start - span, 0)):
-            slots.append(slot)
-            if slot > start + _MINUTE:
-                break
+        block = _block(schedule, start - start % span, span)
+        slots = block[bisect_right(block, start - span) : bisect_right(block, start + _MINUTE) + 1]
         if len(slots) > _SLOTS + 2 or span > 400 * DAY:
             break
         span *= 4
@@ -103,3 +103,24 @@ def _bounds(schedule: Schedule, start: int) -> tuple[int, ...]:
     past = [begin for begin in begins if begin <= start]
     end = next((begin for begin in begins if begin > start), start + DAY)
     return (*past[-_SLOTS:], end)
+
+
+@lru_cache(_CACHED)
+def _first_span(schedule: Schedule) -> int:
+    """Return how far back to search first, so that a rare schedule is not searched in vain for a few minutes."""
+    gap = min((later - earlier for earlier, later in pairwise(islice(schedule.slots(_SAMPLED_FROM), 16))), default=0)
+    span = _SLOTS * _MINUTE
+    while span < min(_SLOTS * gap, 30 * DAY):
+        span *= 4
+    return span
+
+
+@lru_cache(_CACHED)
+def _block(schedule: Schedule, middle: int, span: int) -> tuple[int, ...]:
+    """Return the slots that the runs from `middle` until `span` later need, so that those runs share one search."""
+    slots = []
+    for slot in schedule.slots(max(middle - span, 0)):
+        slots.append(slot)
+        if slot > middle + span + _MINUTE:
+            break
+    return tuple(slots)
