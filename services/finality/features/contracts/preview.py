@@ -22,6 +22,7 @@ from finality.index.read_index import IndexReader
 from finality.index.runs import StoredRun
 
 NONE = "NONE"
+_FEW = 100  # For more contracts, reading all runs of their tenants is as quick as looking up their series.
 _ENDED_FROM_OUTSIDE = frozenset({"CLOSED", "STALE", "CASCADED", "QUARANTINED"})
 Result = dict[str, Any]
 
@@ -82,7 +83,11 @@ def preview(
         chosen = stored.contract_of(run)
         return (run.tenant, run.contract[0]) in own or (chosen is not None and (chosen.tenant, chosen.name) in own)
 
-    stored.read(tenants, is_affected)
+    series = {(one.tenant, one.series.name if one.series else "") for one in given}
+    if len(given) <= _FEW and all(name for _, name in series):
+        stored.read_series(series, own, is_affected)
+    else:
+        stored.read(tenants, is_affected)
     stored.add_downstream()
     stored.add_context(given)
     rehearsal = replay(list((before | own).values()), stored.runs.values(), before, stored.period, effort)

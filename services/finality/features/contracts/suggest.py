@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from itertools import count
 from tempfile import TemporaryFile
 from typing import NamedTuple
@@ -24,7 +25,6 @@ from finality.features.contracts.draft import Draft, free_name
 from finality.features.contracts.dry_run import Rehearsal
 from finality.features.contracts.given import NONE, Given, fault_in_words, set_after
 from finality.features.contracts.host_split import Split
-from finality.features.contracts.limit_inference import quantile
 from finality.features.contracts.lineage import Lineage
 from finality.features.contracts.monitor_edit import edited
 from finality.features.contracts.replay import Applied, is_misdated, replay
@@ -35,8 +35,8 @@ from finality.features.contracts.series_draft import (
     guessed_bounds,
     offered_split,
     reports_starts,
-    successful,
 )
+from finality.features.contracts.series_groups import Group, Series, SeriesGroups, group_of
 from finality.features.contracts.spark_warning import HIDDEN_SPARK_FAILURE, reports_only_complete
 from finality.features.contracts.stored_runs import Effort, Period, StoredRuns, is_placeholder
 from finality.features.contracts.written_form import written_form
@@ -202,8 +202,7 @@ def suggest_from_events(
             rehearsal.finish()
             return rehearsal
 
-        runs = dry_run([]).runs()
-        return _suggest(runs, {}, zone, dry_run, effort, lineage, owner)
+        return _suggest_recorded(dry_run([]).runs(), zone, dry_run, effort, lineage, owner)
 
 
 def suggest_from_index(
@@ -214,60 +213,53 @@ def suggest_from_index(
     zone: str,
     effort: Effort,
 ) -> Suggestions:
-    """Contracts for the stored runs of some tenants, or of all. No suggestion has the name of an applied contract."""
+    """Contracts for the stored runs of some tenants, or of all. No suggestion has the name of an applied contract.
+
+    Only the runs of one series, with those that are related to it, are in memory at a time.
+    """
     stored = StoredRuns(jobs, [], period, effort)
-    stored.read(tenants, lambda run: not is_misdated(run, period))
+    groups = SeriesGroups()
+    rows = defaultdict[Series, list[int]](list)
+    for row, run in stored.scan(tenants, lambda run: not is_misdated(run, period)):
+        groups.add(run)
+        rows[run.tenant, run.group].append(row)
     known = {(one.tenant, one.name): one for one in applied}
-    runs = list(stored.runs.values())
-    found = _suggest(runs, known, zone, lambda drafts: replay(drafts, runs, known, stored.period, effort), effort)
-    found.notes[:0] = stored.notes
+    names, skipped = _names_of(groups, known)
+    # Without its own clock, a site's history ends with the last run of any series.
+    whole = stored.period if period.is_live else Period(stored.period.since, groups.last_ns)
+    quiet = effort.without_progress()
+    related = groups.related()
+    end_s = groups.end_s
+    found = Suggestions(contracts=[], skipped=skipped, notes=[*stored.notes, *_unnamed_note(groups)])
+    notes_on_runs = []
+    for number, group in enumerate(sorted(names, key=lambda group: (group[0], names[group]))):
+        effort.report(number, f"{number:,} of {len(names):,} series")
+        together = related.get(group[:2], [group[:2]])
+        if runs := stored.runs_of([row for series in together for row in rows.pop(series, ())]):
+            drafts = _drafts(runs, names, known, zone, end_s, quiet)
+            dry_run = partial(replay, runs=runs, applied=known, period=whole, effort=quiet)
+            rehearsal = _backtested(drafts, skipped, dry_run, zone)
+            found.contracts += _counted(drafts, rehearsal)
+            schedules = rehearsal.schedules
+            found.notes += schedules.notes[: schedules.contract_notes]
+            notes_on_runs += schedules.notes[schedules.contract_notes :]
+    found.contracts.sort(key=lambda one: (one.tenant, one.name))
+    found.notes += notes_on_runs
     return found
 
 
-def _suggest(
-    runs: Iterable[StoredRun],
-    applied: Applied,
-    zone: str,
-    dry_run: _DryRun,
-    effort: Effort,
-    lineage: Lineage | None = None,
-    owner: str = "default",
+def _suggest_recorded(
+    runs: Sequence[StoredRun], zone: str, dry_run: _DryRun, effort: Effort, lineage: Lineage | None, owner: str
 ) -> Suggestions:
-    runs = list(runs)
-    groups: defaultdict[tuple[str, str, str], list[StoredRun]] = defaultdict(list)
-    unnamed = 0
-    began = []
+    groups = SeriesGroups()
     for run in runs:
-        if run.group and not is_placeholder(run):
-            groups[run.tenant, run.group, "series" if run.series else "job"].append(run)
-            began.append(run.began / 1e9)
-        unnamed += not run.group and not run.is_rerun
-    end = quantile(sorted(began or [0]), 0.99)  # A few wrong dates must not make every series look stopped.
-    drafts: list[Draft] = []
-    skipped: list[SkippedSeries] = []
-    taken = set(applied)
-    room = Counter(tenant for tenant, _ in applied)
-    for number, ((tenant, series, _), own) in enumerate(sorted(groups.items(), key=lambda g: (-len(g[1]), g[0]))):
-        effort.report(number, f"{number:,} of {len(groups):,} series")
-        draft: Draft | str = (
-            f"a tenant can have at most {MAX_TENANT_CONTRACTS:,} contracts, and other series have more runs"
-        )
-        if len(successful(own)) < LEAST_RUNS:
-            draft = f"it has fewer than {LEAST_RUNS} successful runs"
-        elif room[tenant] < MAX_TENANT_CONTRACTS:
-            name = free_name(tenant, series, taken)
-            draft = draft_series(tenant, name, series, own, applied, Given(zone=zone), end, guesses_bounds=True)
-        if isinstance(draft, str):
-            skipped.append(SkippedSeries(tenant=tenant, series=series, runs=len(own), reason=draft))
-        else:
-            drafts.append(draft)
-            taken.add((tenant, draft.name))
-            room[tenant] += 1
-    drafts.sort(key=lambda one: (one.tenant, one.name))
+        groups.add(run)
+    names, skipped = _names_of(groups, {})
+    drafts = _drafts(runs, names, {}, zone, groups.end_s, effort)
     if lineage is not None:
         lineage.propose(drafts, _by_series(runs))
     rehearsal = _backtested(drafts, skipped, dry_run, zone)
-    notes = [f"no contract is suggested for {counted(unnamed, 'job')} without a name or a series"] if unnamed else []
+    notes = _unnamed_note(groups)
     if lineage is not None and not lineage.links:
         notes.append("no dependencies are suggested, because no OpenLineage event names an input or an output")
     tenants = {draft.tenant for draft in drafts}
@@ -277,6 +269,49 @@ def _suggest(
         owner = ""
     contracts = list(_counted(drafts, rehearsal, owner))
     return Suggestions(contracts=contracts, skipped=skipped, notes=[*notes, *rehearsal.schedules.notes])
+
+
+def _names_of(groups: SeriesGroups, applied: Applied) -> tuple[dict[Group, str], list[SkippedSeries]]:
+    """Name the contract of each group that gets one, the largest group first, and say why the others get none."""
+    names = {}
+    skipped = []
+    taken = set(applied)
+    room = Counter(tenant for tenant, _ in applied)
+    for group, size in sorted(groups.sizes.items(), key=lambda item: (-item[1].runs, item[0])):
+        tenant, series, _ = group
+        if size.successes < LEAST_RUNS:
+            reason = f"it has fewer than {LEAST_RUNS} successful runs"
+        elif room[tenant] >= MAX_TENANT_CONTRACTS:
+            reason = f"a tenant can have at most {MAX_TENANT_CONTRACTS:,} contracts, and other series have more runs"
+        else:
+            names[group] = free_name(tenant, series, taken)
+            taken.add((tenant, names[group]))
+            room[tenant] += 1
+            continue
+        skipped.append(SkippedSeries(tenant=tenant, series=series, runs=size.runs, reason=reason))
+    return names, skipped
+
+
+def _drafts(
+    runs: Iterable[StoredRun], names: Mapping[Group, str], applied: Applied, zone: str, end_s: float, effort: Effort
+) -> list[Draft]:
+    """Draft a contract for each group among these runs that has a name."""
+    groups = defaultdict[Group, list[StoredRun]](list)
+    for run in runs:
+        if (group := group_of(run)) is not None and group in names:
+            groups[group].append(run)
+    drafts = []
+    for number, (group, own) in enumerate(groups.items()):
+        effort.report(number, f"{number:,} of {len(groups):,} series")
+        tenant, series, _ = group
+        given = Given(zone=zone)
+        drafts.append(draft_series(tenant, names[group], series, own, applied, given, end_s, guesses_bounds=True))
+    return sorted(drafts, key=lambda one: (one.tenant, one.name))
+
+
+def _unnamed_note(groups: SeriesGroups) -> list[str]:
+    jobs = counted(groups.unnamed, "job")
+    return [f"no contract is suggested for {jobs} without a name or a series"] if groups.unnamed else []
 
 
 def _by_series(runs: Iterable[StoredRun]) -> dict[tuple[str, str], list[StoredRun]]:

@@ -67,6 +67,7 @@ class RecordedSchedules:
                 self.notes += [f"{one.name}: {fault.render()}" for fault in schedule_warnings(one)]
             elif one.expect is not None:
                 self.notes.append(f"{one.name}: 'expect' was not checked, because no job name fits the selector")
+        self.contract_notes = len(self.notes)  # The later notes are about the runs.
 
     def take(self, event: Event, value: bytes) -> None:
         """Record an event. `value` is its encoding."""
