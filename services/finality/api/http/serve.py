@@ -13,6 +13,7 @@ from typing import Any
 import uvicorn
 
 from finality.api.access.connection_owner import MarkCallers
+from finality.api.http.compression import Compressing
 from finality.api.http.limits import OPERATIONS
 from finality.api.http.ping_arrival_time import TimedProtocol
 from finality.core.errors import UsageError
@@ -65,7 +66,7 @@ class Server:
         said.setLevel(logging.WARNING)
         self._server = _CalmServer(
             uvicorn.Config(
-                MarkCallers(app),
+                MarkCallers(Compressing(app)),
                 http=TimedProtocol,
                 log_config=None,
                 access_log=False,
