@@ -85,8 +85,8 @@ def usual(browser: Browser, base: str) -> list[str]:
     visitor = Principal(browser, base)
     reader = {"name": "r", "role": "reader", "tenants": None}
     visitor.control(answers={"/session": reader, "/dead-letters": "nobody asks for this"})
-    visitor.open("/sites")
-    expect(visitor.page.locator("#letters")).to_contain_text("Only operators can see rejected records.")
+    visitor.open("/rejected")
+    expect(visitor.page.locator("#content")).to_contain_text("Only operators")
     return found + visitor.wrong
 
 
@@ -256,7 +256,7 @@ def trouble(browser: Browser, base: str) -> list[str]:
     visitor.look()
     page.get_by_label("Token").fill("wrong")
     page.keyboard.press("Enter")
-    expect(page.get_by_role("alert")).to_contain_text("not valid")
+    expect(page.get_by_role("alert")).to_contain_text("This is a test of 401.")
     page.get_by_label("Token").fill("the-token-of-this-test")
     page.keyboard.press("Enter")
     expect(page.locator("#proof")).to_contain_text("r1, r2")

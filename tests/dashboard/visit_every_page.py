@@ -14,6 +14,7 @@ API = re.compile(r"/api/v1/(?!events/stream)")
 PAST_ALL_CACHES_MS = 70_000
 INJECTED = "This failure was injected."
 CONTROLS = "#content button[data-do], #content a[download], #sign-out"
+PICTURED = ("verify", "report", "Sign out")
 # Times are left out, because they may pass between two readings.
 WORDS = """content => {
   const copy = content.cloneNode(true)
@@ -162,8 +163,8 @@ def pages_say_when_they_are_stale(browser: Browser, base: str) -> list[str]:
             page.unroute_all(behavior="wait")
         refresh(team)
         found += [f"{path} still warns: {text}" for text in page.locator("#stale:visible").all_inner_texts()]
-    page.route("**/api/v1/silences", _fail)
-    team.open("/")
+    page.route("**/api/v1/silences?*", _fail)
+    team.open("/series?tenant=beta&name=load")
     team.sees("#stale", f"A part of this page could not be loaded: {INJECTED}")
     team.look_in_all_views("stale")
     return found + team.wrong
@@ -173,7 +174,7 @@ def _fail(route: Route):
     route.fulfill(status=503, json={"title": "Service Unavailable", "detail": INJECTED})
 
 
-def _press(team, path, number, is_hanging):
+def _press(team, path, number, name, is_hanging):
     """Press a control and submit its dialog. Return whether that showed the request's state, or None without one."""
     page = team.page
     team.open(path)
@@ -197,6 +198,8 @@ def _press(team, path, number, is_hanging):
     scope = team.dialog.element_handle() if team.dialog.count() else place
     note = scope.query_selector(f"[data-phase={'progress' if is_hanging else 'error'}]")
     is_shown = note is not None and note.is_visible() and (is_hanging or not requests or INJECTED in scope.inner_text())
+    if name in PICTURED and not is_hanging:
+        team.look_in_all_views(f"failed-{name}")
     for route in requests if is_hanging else ():
         route.abort()
     page.unroute_all(behavior="wait")
@@ -220,7 +223,7 @@ def every_button_shows_its_state(browser: Browser, base: str) -> list[str]:
         names = team.page.locator(CONTROLS).evaluate_all("all => all.map(one => one.dataset.do ?? one.textContent)")
         for number, name in enumerate(names):
             if name not in pressed:
-                pressed[name] = [_press(team, path, number, is_hanging) for is_hanging in (False, True)]
+                pressed[name] = [_press(team, path, number, name, is_hanging) for is_hanging in (False, True)]
                 found += [
                     f"{name} on {path} shows no {what}"
                     for what, is_shown in zip(("error", "progress"), pressed[name], strict=True)

@@ -8,13 +8,24 @@ import { splitLabels } from './shared/profile.js'
 import { run } from './shared/run.js'
 import { STATES } from './shared/states.js'
 import { tenantField } from './shared/tenants.js'
-import { count, isUtc, plural, wallTime } from './shared/words.js'
+import { count, isUtc, minute, plural, wallTime } from './shared/words.js'
+
+/** A cause's condition in words. The API reports one that is not valid. */
+function conditionText(json) {
+  try {
+    const { since, until, ...values } = JSON.parse(json)
+    const parts = Object.entries(values).map(([name, value]) => `${name.replace(/^labels\./, '')}=${value}`)
+    return [...parts, since && `from ${minute(since)}`, until && `until ${minute(until)}`].filter(Boolean).join(', ')
+  } catch {
+    return json
+  }
+}
 
 /** The filters that only links set, each with the words that describe its value. */
 const LINKED = {
   outcome: (outcome) => (outcome === 'OPEN' ? 'Only runs without an outcome' : ['Only runs with the outcome ', users(outcome)]),
   counted: (counted) => `Only the runs that the contract’s objective counts as ${counted === 'met' ? 'met' : 'not met'}`,
-  cause: (when) => ['Only the problems that the page Causes counts for ', element('code', {}, users(when))],
+  cause: (when) => ['Only the problems that the page Causes counts for ', users(conditionText(when))],
 }
 const FILTERS = ['text', 'result', 'unmet', 'owing', 'series', 'ungrouped', 'label', 'tenant', 'source', 'contract', 'since', 'until', ...Object.keys(LINKED)]
 const RESULTS = [['', 'Any'], ...Object.entries(STATES).map(([state, [word]]) => [state, word])]

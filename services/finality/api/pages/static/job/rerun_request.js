@@ -46,7 +46,7 @@ export function withActionResult(rerun, requests) {
  * @returns {unknown[]}
  */
 function progress(request, rerun) {
-  if (rerun) return [runBadge(rerun), ' ', isProblem(rerun.state) ? [users(rerun.details), ' '] : null, element('a', { href: pathOf(rerun.key) }, 'View the rerun')]
+  if (rerun) return [runBadge(rerun), ' ', isProblem(rerun.state) ? [users(rerun.details), ' · '] : null, element('a', { href: pathOf(rerun.key) }, 'View the rerun')]
   if (!request) return [badge('running', 'Requested'), ' It waits for the executor.']
   if (request.state === 'awaiting approval') return [badge('overdue', 'Needs approval')]
   if (request.state === 'begun') return [badge('running', 'Starting'), ' Its action is running.']

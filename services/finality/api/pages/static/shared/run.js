@@ -38,7 +38,7 @@ export function run({ load, draw, concerns = () => true, holds = false, actions 
     if (page.ended) return
     const isDelayed = showWarning(page.drawn && page.lost ? `This page has not been updated since ${page.since}. ${page.lost}` : '')
     const connection = page.streams ? 'Live' : 'Connecting…'
-    const text = page.drawn && page.since ? `Disconnected since ${page.since}; retrying` : isDelayed ? 'Not up to date' : connection
+    const text = page.drawn && page.since ? `Disconnected since ${page.since}; retrying` : isDelayed ? 'Stale' : connection
     if (live.textContent !== text) live.replaceChildren(text)
     live.className = `live ${page.since || isDelayed ? 'away' : page.streams ? 'on' : ''}`
   }

@@ -37,10 +37,12 @@ export function delayText() {
   return shown.ageSeconds > 0 ? `Finality cannot refresh its results, so they are from ${duration(1000 * shown.ageSeconds)} ago, and newer runs are missing.` : ''
 }
 
+const healthLink = () => (document.body.matches('.page-sites') ? null : [' ', element('a', { href: '/sites' }, 'See Finality’s own health'), '.'])
+
 /** Shows or clears the warning, and returns whether there is one. `lost` says why the whole page is old, if it is. */
 export function showWarning(lost) {
   const sentences = lost ? [users(lost)] : [
-    delayText() ? [users(delayText()), ' ', element('a', { href: '/sites' }, 'See Finality’s own health'), '.'] : null,
+    delayText() ? [users(delayText()), healthLink()] : null,
     shown.incomplete ? `This page may lack runs, because ${shown.incomplete}.` : null,
     shown.failure ? ['A part of this page could not be loaded: ', users(shown.failure)] : null,
   ].filter(Boolean)
