@@ -1,4 +1,4 @@
-"""Blocks, output records and rows of the job table are the same bytes with and without the accelerator."""
+"""Blocks and output records are the same bytes with and without the accelerator."""
 
 from __future__ import annotations
 
@@ -35,8 +35,6 @@ from finality.core.log.packs import STEPS, TRACES, read_pack, read_usual_pack
 from finality.core.log.read_entries import CheckedBlocks, LogView, PackedEntries, entries_of
 from finality.core.quorum.replica import Replica
 from finality.core.records import COPY, SOURCE, Record
-from finality.core.results.pending_rows import PendingRows
-from finality.redis.read_model_store import _arguments
 from finality.workers.projector import Projector, ProjectorOptions
 from support.histories.drawn import HOME
 from support.histories.retried_runs import retried_history
@@ -143,14 +141,6 @@ def projected(genesis, log, tail, home=HOME):
     return {topic: sink.records for topic, sink in sinks.items()}, counts
 
 
-def table_of(genesis, log):
-    view = LogView(genesis, 0, HOME)
-    pending = PendingRows()
-    for record in log:
-        pending.add(view.read_block(record))
-    return pending.rows()
-
-
 def entries_in(genesis, log):
     view = LogView(genesis, 0, HOME)
     return [entry for record in log for entry in view.read(record)], view.tip
@@ -165,21 +155,18 @@ def test_a_replica_writes_the_same_blocks(seed):
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_readers_get_the_same_entries_records_and_rows(seed):
+def test_readers_get_the_same_entries_and_records(seed):
     genesis = history_of(seed).genesis
     log = list(with_odd_entries(genesis, certified(history_of(seed), seed), Random(seed)))
     tail = seed % 2 * 11
     entries = entries_in(genesis, log)
     records = projected(genesis, log, tail)
-    rows = table_of(genesis, log)
 
     assert any(packed_rows_of(read_log_record(record.value)) for record in log)
     assert records[0]["deltas"]
     with python_alone():
         assert entries_in(genesis, log) == entries
         assert projected(genesis, log, tail) == records
-        assert table_of(genesis, log) == list(rows)
-    assert rows.packed() == b"".join(b"$%d\r\n%b\r\n" % (len(part), part) for part in _arguments(list(rows)))
 
 
 @pytest.mark.parametrize("version", [5, 6])

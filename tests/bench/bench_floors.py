@@ -14,7 +14,7 @@ from typing import Any
 
 from confluent_kafka import Producer, TopicPartition
 
-from bench.bench_rounds import INGEST, RECONCILER, TABLE, TOPICS, Rounds, floor_of
+from bench.bench_rounds import INGEST, RECONCILER, TOPICS, Rounds, floor_of
 from bench.bench_site import Spent, drive
 from bench.peer.bench_streams import new_topic
 from finality.accelerator import ACCELERATOR
@@ -54,7 +54,6 @@ def add_floors(site: OpenSite, source: str, rounds: Rounds) -> None:
             fetch_log(),
         ],
         TOPICS: [fetch_log(), _hash_entries(rows), _commit(site, scratch, outputs)],
-        TABLE: [fetch_log()],
     }
     # Reading the records has fragmented this thread's heap, which slows the Kafka client. Another thread has its own.
     with ThreadPoolExecutor(1) as thread:

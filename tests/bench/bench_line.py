@@ -28,7 +28,7 @@ import msgspec
 from confluent_kafka import Message, TopicPartition
 
 from bench.bench_latency import latency
-from bench.bench_rounds import BARE, INGEST, MINIMAL, RECONCILER, SAME, TABLE, TOPICS, WARM_ROUNDS, Rounds
+from bench.bench_rounds import BARE, INGEST, MINIMAL, RECONCILER, SAME, TOPICS, WARM_ROUNDS, Rounds
 from bench.bench_rows import Table
 from bench.bench_site import PARTITIONS, Follower, Spent, drive, new_site
 from bench.peer.bench_bare import BareLoop
@@ -41,7 +41,7 @@ from finality.kafka.client.reader import CONSUMER
 from finality.lab.stack import Stack
 from finality.lab.stack.broker import LARGE_JVM
 from finality.runtime.build import ingest_of, reconciler_of
-from finality.runtime.build_projector import plain_projector_of, read_model_writer_of
+from finality.runtime.build_projector import plain_projector_of
 from finality.site.open_site import OpenSite
 from finality.site.replay import send_files
 from support.histories.borg_history import SAMPLE, event_records, sample_events
@@ -95,7 +95,7 @@ def fold_input(site: OpenSite, rounds: Rounds, contracts: int) -> dict[int, int]
 
 
 def project(site: OpenSite, ends: dict[int, int], rounds: Rounds, contracts: int) -> None:
-    """The published log as output topics, in transactions, and as the table of jobs; each alone."""
+    """The published log as output topics, in transactions."""
     loop = plain_projector_of(site, "0/1")
 
     def done() -> bool:
@@ -105,9 +105,6 @@ def project(site: OpenSite, ends: dict[int, int], rounds: Rounds, contracts: int
 
     rounds.add(TOPICS, drive(loop.step, done, "the projector"))
     loop.close()
-    writer = read_model_writer_of(site, "0/1")
-    rounds.add(TABLE, drive(writer.step, lambda: writer.behind() == 0, "the table of jobs"))
-    writer.close()
 
 
 def check_log(site: OpenSite, expected: Counter[str]) -> None:

@@ -23,7 +23,7 @@ from bench.bench_copy import Copying
 from bench.bench_line import OUTCOMES, check_log, fold_input, ingest_all, project
 from bench.bench_ratios import Ratio, ratio_of
 from bench.bench_realistic import apply_contracts
-from bench.bench_rounds import INGEST, RECONCILER, TABLE, TOPICS, Rounds
+from bench.bench_rounds import INGEST, RECONCILER, TOPICS, Rounds
 from bench.bench_rows import Row, Table
 from bench.bench_site import PARTITIONS, Follower, new_site
 from bench.workloads import write_workload
@@ -36,7 +36,7 @@ from support.histories.borg_history import SAMPLE, sample_events
 
 _ROUNDS = 5
 _SUFFIXES = {FAST: "", PYTHON: "_in_python"}
-_STAGES = {INGEST: "ingest", RECONCILER: "reconciler", TOPICS: "output_topics", TABLE: "job_table"}
+_STAGES = {INGEST: "ingest", RECONCILER: "reconciler", TOPICS: "output_topics"}
 _LINEAGE_RUNS = 25_000
 Costs = dict[str, list[float]]  # of each round, by build
 

@@ -38,7 +38,7 @@ _REST_S = 35  # until the projector has closed the producers of its start
 _RUNS = 20_000
 _PATHS = {"pings": "/api/v1/ping", "openlineage": "/api/v1/events/openlineage"}
 _RATES = (5, 20)
-_WITHOUT_OUTPUTS = "[outputs]\ndeltas = false\noutcomes = false\njob_table = false\n"
+_WITHOUT_OUTPUTS = "[outputs]\ndeltas = false\noutcomes = false\n"
 _Cost = tuple[float, float]  # CPU ms for each unit of work: of the service, and with Kafka and Redis
 _Sample = tuple[str, str, _Cost]  # the workload, the build and its cost
 

@@ -9,11 +9,10 @@ from collections.abc import Callable
 import pytest
 
 from finality.kafka.client.connection import open_admin
-from finality.redis.acl_users import read_model_lines
 from finality.redis.version_and_clock import facts_of
 from finality.settings import load_context
 from finality.site.check_servers import check_servers, judge
-from finality.site.open_site import open_site, redis_options, vote_store_names
+from finality.site.open_site import redis_options
 from support.cases.fault_case import Case
 from support.servers.redis_servers import RedisServer, flavours
 
@@ -48,7 +47,7 @@ def test_check_reports_redis_clock_skew_and_old_version(case: Callable[..., Case
 
 def test_check_accepts_every_generated_redis_user_and_reports_a_wrong_password(case):
     here = case(sources=())
-    (here.folder / "users.txt").write_text("r1 secret\nprojector secret\nreader secret\n")
+    (here.folder / "users.txt").write_text("r1 secret\nfailover secret\nreader secret\n")
     users = here.finality("setup", "redis-users", str(here.folder / "users.txt"))
     users.assert_exits(0)
     rules = users.output.splitlines()
@@ -61,16 +60,9 @@ def test_check_accepts_every_generated_redis_user_and_reports_a_wrong_password(c
                 assert [row.setting for row in check_servers(load_context(str(config)), "primary")] == wanted, name
 
 
-def test_check_reports_a_full_redis_and_a_writer_that_could_not_notice_it(case):
+def test_check_reports_a_full_redis(case):
     here = case(sources=())
-    lines = read_model_lines(
-        vote_store_names(open_site(load_context(str(here.config)), "primary")), "primary", "secret", "secret"
-    )
-    with RedisServer(flavours()["valkey"], "--maxmemory", "20mb", acl=lines) as redis:
-        config = here.context("old", redis.url, lines[0].split()[1], "secret")
-        checked = here.finality("setup", "check", config=config)
-        checked.assert_exits(0)
-        assert "add +info" in checked.output
+    with RedisServer(flavours()["valkey"], "--maxmemory", "20mb") as redis:
         context = load_context(str(here.context("all", redis.url)))
         assert check_servers(context, "primary") == []
         redis.admin().setrange("another-program", 10_000_000, "x")

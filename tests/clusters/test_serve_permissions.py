@@ -1,4 +1,4 @@
-"""`finality serve` with only the permissions that `setup apply --acls` and `setup redis-users --serve` grant."""
+"""`finality serve` with only the permissions that `setup apply --acls` and `setup redis-users` grant."""
 
 from __future__ import annotations
 
@@ -8,7 +8,6 @@ from clusters.test_rights import PRINCIPALS, _written
 from finality.kafka.setup.acls import add_missing, grants_of
 from serve.served import OPTIONS, Served
 from support.servers.redis_servers import RedisServer, flavours
-from support.waiting import until
 
 pytestmark = pytest.mark.release
 JOB = "acme/canonical/prod/nightly/7"
@@ -32,7 +31,7 @@ def test_one_user_is_enough_for_both_roles_and_a_narrower_one_is_rejected(secure
     assert f"WRITE on topic {here.namespace}.input" in narrow.process.output
 
     (here.folder / "voters.txt").write_text("r1 a-password\n")
-    users = here.finality("setup", "redis-users", str(here.folder / "voters.txt"), "--serve")
+    users = here.finality("setup", "redis-users", str(here.folder / "voters.txt"))
     users.assert_exits(0)
     lines = users.output.splitlines()
     with RedisServer(flavours()["valkey"], acl=lines) as redis:
@@ -43,9 +42,8 @@ def test_one_user_is_enough_for_both_roles_and_a_narrower_one_is_rejected(secure
         primary.send(JOB, "FAILED")
         dr.shows(JOB, "VIOLATED")
         admin = redis.admin()
-        until(lambda: any(admin.hexists(key, JOB) for key in admin.keys("*:jobs")), "the job in the job table")
         rejected = {row["object"] for row in admin.acl_log()}
-        assert rejected <= {"time", "hello"}, "only the optional checks of the server's clock and version may fail"
+        assert rejected <= {"time", "hello", "unlink"}, "only optional checks and the upgrade's cleanup may fail"
     for broker in secured.stack.every_broker:
         denials = [line for line in broker.log.read_text().splitlines() if "is Denied" in line]
         assert not [line for line in denials if "__consumer_offsets" in line]

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-
-import redis
+from contextlib import closing
 
 from finality.core.log.read_entries import CertifiedEntry, LogView
-from finality.core.results.job_table import LatestEntry, latest_entry_of
-from finality.lab.stack import Stack
-from finality.site.jobs import history_of, latest_entries
+from finality.core.results.latest_entry import LatestEntry, latest_entry_of
+from finality.index.follow_log import follow_site
+from finality.index.job_history import history_of
+from finality.index.read_index import IndexReader
+from finality.site.jobs import latest_entries
 from support.cases.fault_case import Case
 from support.cases.plain_topics import expected_records, read_output_topics
 from support.cases.workload import Load, Workload, borg_rows
@@ -64,7 +65,7 @@ def lose_beginning(here: Case) -> None:
         here.expire("log", one, offsets[one])
 
 
-def test_output_topics_and_job_table_continue_after_log_head_expires(case: Callable[..., Case], stack1: Stack) -> None:
+def test_output_topics_and_listings_continue_after_log_head_expires(case: Callable[..., Case], monkeypatch) -> None:
     here = case(digest_every=50)
     work = Workload(borg_rows(700))
     load = here.feed_load(work)
@@ -75,9 +76,6 @@ def test_output_topics_and_job_table_continue_after_log_head_expires(case: Calla
     first.kill()
     publish(here, load, 600)
     lose_beginning(here)
-    client = redis.Redis.from_url(stack1.redis_url)
-    for model in client.scan_iter(f"*{here.namespace}.*:jobs"):
-        client.delete(model)
     refused = here.launch("projector", "--slot", "1/2")
     refused.assert_exits(4)
     assert "RETENTION_OVERTOOK" in refused.output
@@ -92,24 +90,32 @@ def test_output_topics_and_job_table_continue_after_log_head_expires(case: Calla
         }
         return there == expected_records(here, 0)
 
-    def is_modelled() -> bool:
-        row = latest_entries(here.site).coverage[0]
-        return row.true_to == row.end
-
     until(is_projected, lambda: f"each entry once; {again}")
-    until(is_modelled, lambda: f"a read model of partition 0; {again}")
     must_list_all(here)
+    must_find_every_history_without_a_scan(here, monkeypatch)
 
 
 def must_list_all(here: Case) -> None:
-    """Every job is listed as its last word says; of partition 1, which has no read model, the flushed state tells."""
+    """Every job is listed as its last entry says. The saved state stands in for the expired records."""
     words = latest_entries(here.site)
     wanted = last_words(here)
-    assert [row.true_to > 0 for row in words.coverage] == [True, False]
     told = {job: (partition, word.phase, word.outcome, word.delta) for job, (partition, word) in words.jobs.items()}
     assert told == {job: (one, word.phase, word.outcome, word.delta) for job, (one, word) in wanted.items()}
     for partition in PARTITIONS:
         last = next(row for row in reversed(certified(here, partition)) if latest_entry_of(row)[0])
-        found = history_of(here.site, latest_entry_of(last)[0], list(PARTITIONS))
+        found = history_of(here.site, None, latest_entry_of(last)[0], list(PARTITIONS))
         assert found[0] == partition
         assert found[1][-1].number == last.number
+
+
+def must_find_every_history_without_a_scan(here: Case, monkeypatch) -> None:
+    """A new index starts from the saved state, and learns where the entries are as it reads the log backwards."""
+    path = here.folder / "index.sqlite"
+    with closing(follow_site(here.site, path, lambda changes, numbers: None)) as indexing:
+        until(lambda: indexing.step(0.1) == 0 and indexing.behind() == 0, "a complete index")
+    newest = sorted(last_words(here).items(), key=lambda row: row[1][1].index)[-60::12]
+    scanned = {key: history_of(here.site, None, key, [partition]) for key, (partition, _) in newest}
+    assert all(entries for _, entries in scanned.values())
+    monkeypatch.delattr("finality.index.job_history.entries_left")
+    with closing(IndexReader(path)) as index:
+        assert {key: history_of(here.site, index, key, list(PARTITIONS)) for key in scanned} == scanned

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.quorum.replica import Replica
-from finality.core.results.job_table import LatestEntry, latest_entry_of
+from finality.core.results.latest_entry import LatestEntry, latest_entry_of
 from finality.core.results.rows_from_state import entries_of_state
 from support.histories.drawn import HOME, History, histories
 from support.histories.effort import search_settings

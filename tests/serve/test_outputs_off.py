@@ -6,13 +6,12 @@ import pytest
 
 from finality.kafka.client.read_to_end import read_to_end
 from finality.settings import load_context
-from finality.site.jobs import latest_entries
 from finality.site.open_site import open_site
 from serve.served import write_config
 from support.waiting import until
 
 pytestmark = pytest.mark.release
-OFF = "[outputs]\ndeltas = false\noutcomes = false\njob_table = false\n"
+OFF = "[outputs]\ndeltas = false\noutcomes = false\n"
 JOBS = [f"acme/canonical/prod/run/{number}" for number in range(3)]
 
 
@@ -42,14 +41,9 @@ def test_outputs_can_be_turned_off_and_on_again(serve, stack1, tmp_path):
     assert served.get(f"jobs/{JOBS[1]}/history")
     topics = {labels["topic"] for labels, _ in served.metric("finality_published_entries")}
     assert topics == {"commands", "dead-letters"}
-    assert not served.metric("finality_table_rows_total")
-    listed = latest_entries(site)
-    assert set(listed.jobs) >= set(JOBS[:2])
-    assert "outputs.job_table" in listed.trouble
     served.process.stop()
     assert keys_in(site, "outcomes") == JOBS[:1]
 
     served, site = run(JOBS[2], "[outputs]\ndeltas = false\n")
     until(lambda: keys_in(site, "outcomes") == JOBS, lambda: f"every outcome once: {keys_in(site, 'outcomes')}")
     assert not set(keys_in(site, "deltas")) & set(JOBS[1:])
-    until(lambda: all(row.true_to for row in latest_entries(site).coverage), "the job table")

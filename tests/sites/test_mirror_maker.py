@@ -34,14 +34,6 @@ def test_copy_made_by_mirror_maker_verifies(sites: Callable[..., SiteCase]) -> N
     finally:
         mirror.kill()
     listed = latest_entries(here.site).jobs
-    assert latest_entries(here.dr).jobs == listed, "with half a read model"
-    here.launch("projector", "--site", "dr")
-
-    def is_modelled() -> bool:
-        words = latest_entries(here.dr)
-        return not words.trouble and all(row.true_to == row.end for row in words.coverage)
-
-    until(is_modelled, "a read model that was gone on with")
     assert latest_entries(here.dr).jobs == listed
     done = finality("--config", here.config, "verify", "--against", "dr", "--json", folder=here.folder)
     assert done.code == 0, done.err

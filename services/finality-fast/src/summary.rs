@@ -1,4 +1,4 @@
-//! Finds the members of a delta or an outcome that the output topics and the job table need.
+//! Finds the members of a delta or an outcome that the output topics need.
 
 use crate::json::{LIST, OBJECT, Reader};
 
@@ -27,24 +27,13 @@ impl Span {
     }
 }
 
-/// Texts are escaped and have no quotes. `delta` and `marks` are canonical JSON. A missing member is empty.
+/// Texts are escaped and have no quotes. A missing member is empty.
 #[derive(Default)]
 pub struct Summary {
     pub is_outcome: bool,
     pub is_rerun: bool,
-    pub has_attempt_history: bool,
-    pub contract: Span,
-    pub delta: Span,
-    pub end: Span,
     pub job: Span,
-    pub marks: Span,
-    pub message: Span,
-    pub name: Span,
     pub outcome: Span,
-    pub phase: Span,
-    pub series: Span,
-    pub time: Span,
-    pub url: Span,
 }
 
 impl Summary {
@@ -69,22 +58,8 @@ impl Summary {
             match name {
                 "kind" => kind = reader.text()?,
                 "job" => (summary.job, job) = text(reader)?,
-                "contract" => {
-                    summary.contract = text(reader.expect("[")?)?.0;
-                    reader.next()?.text()?;
-                    reader.expect("]")?;
-                }
-                "delta" => summary.delta = delta(reader)?,
-                "marks" => (summary.marks, summary.is_rerun) = marks(reader)?,
-                "end" => summary.end = text(reader)?.0,
-                "message" => summary.message = text(reader)?.0,
-                "name" => summary.name = text(reader)?.0,
+                "marks" => summary.is_rerun = has_rerun(reader)?,
                 "outcome" => summary.outcome = text(reader).filter(|found| !found.1.contains('\\'))?.0,
-                "phase" => summary.phase = text(reader)?.0,
-                "series" => summary.series = text(reader)?.0,
-                "time" => summary.time = text(reader)?.0,
-                "url" => summary.url = text(reader)?.0,
-                "attempt_history" => summary.has_attempt_history = reader.pass().map(|()| true)?,
                 "code" | "position" | "sha256" => return None,
                 _ => reader.pass()?,
             }
@@ -103,31 +78,12 @@ fn text<'a>(reader: &mut Reader<'a>) -> Option<(Span, &'a str)> {
     Some((Span::new(end - text.len(), end), text))
 }
 
-/// An object of texts with ascending names, and without white space.
-fn delta(reader: &mut Reader) -> Option<Span> {
-    let start = reader.place()?;
-    let mut last = None;
-    let mut length = 1;
-    reader.each(OBJECT, |reader| {
-        let name = reader.text().filter(|&name| last < Some(name))?;
-        last = Some(name);
-        length += name.len() + reader.expect(":")?.text()?.len() + r#""":"","#.len();
-        Some(())
-    })?;
-    Some(Span::new(start, reader.consumed())).filter(|span| span.len() == length.max(2))
-}
-
-/// A list of texts without white space, and whether one of them is RERUN.
-fn marks(reader: &mut Reader) -> Option<(Span, bool)> {
-    let start = reader.place()?;
+/// Whether a list of texts has RERUN.
+fn has_rerun(reader: &mut Reader) -> Option<bool> {
     let mut is_rerun = false;
-    let mut length = 1;
     reader.each(LIST, |reader| {
-        let mark = reader.text()?;
-        is_rerun |= mark == "RERUN";
-        length += mark.len() + r#""","#.len();
+        is_rerun |= reader.text()? == "RERUN";
         Some(())
     })?;
-    let span = Span::new(start, reader.consumed());
-    (span.len() == length.max(2)).then_some((span, is_rerun))
+    Some(is_rerun)
 }

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import getpass
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from functools import cache, cached_property, partial
 from pathlib import Path
@@ -27,7 +27,7 @@ from finality.index.job_index import JobIndex
 from finality.index.postgres.shared_index import SharedIndex
 from finality.index.read_index import IndexReader, RemoteIndex
 from finality.index.redacting_reader import RedactingReader
-from finality.index.reuse_service_index import await_index
+from finality.index.reuse_service_index import await_index, follows_log
 from finality.site.audit.actor import actor
 from finality.site.changes.process_reports import processes_of
 from finality.site.open_site import OpenSite
@@ -100,12 +100,17 @@ class _LocalRunStore(RunStore):
         return self._resources.enter_context(_site_index(self._open_site()))
 
     def _current_index(self, limit_s: float) -> IndexReader | None:
-        return self._resources.enter_context(_running_index(self._open_site(), limit_s))
+        site = self._open_site()
+        return self._resources.enter_context(_running_index(site, partial(await_index, site, limit_s=limit_s)))
+
+    def _index_of_log(self) -> IndexReader | None:
+        site = self._open_site()
+        return self._resources.enter_context(_running_index(site, partial(follows_log, site)))
 
 
 @contextmanager
-def _running_index(site: OpenSite, limit_s: float) -> Iterator[IndexReader | None]:
-    """Yield the shared job index or a local service's, if it catches up within `limit_s`, else None.
+def _running_index(site: OpenSite, is_usable: Callable[[IndexReader], bool]) -> Iterator[IndexReader | None]:
+    """Yield the shared job index or a local service's, if one is usable, else None.
 
     Nothing is redacted.
     """
@@ -115,7 +120,7 @@ def _running_index(site: OpenSite, limit_s: float) -> Iterator[IndexReader | Non
         places = []
     for place in places:
         with closing(IndexReader(place)) as jobs:
-            if await_index(site, jobs, limit_s=limit_s):
+            if is_usable(jobs):
                 yield jobs
                 return
     yield None

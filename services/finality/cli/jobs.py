@@ -34,7 +34,6 @@ from finality.core.errors import UsageError
 from finality.core.jobs.describing.entry_fields import NAMING
 from finality.core.jobs.entry_flags import CUT_SHORT
 from finality.core.jobs.outcome import OUTCOMES
-from finality.core.plurals import counted
 from finality.core.results.job_filter import OPEN, find_jobs
 from finality.index.unproven_advice import what_to_send
 from finality.runtime.run_loop import patiently
@@ -198,31 +197,6 @@ def show(
         return
     _print_job(found.job)
     show_notes(found.notes)
-
-
-@app.command()
-def rebuild(
-    ctx: typer.Context,
-    site: Annotated[str, typer.Option(help="Site to use. Default: the active site.")] = "",
-) -> None:
-    """Rebuild the job table from the certified log. Projectors can keep running.
-
-    Example: finality jobs rebuild --site primary
-    """
-    from finality.cli.site_option import chosen_site
-    from finality.runtime.build_projector import read_model_writer_of
-    from finality.site.open_site import read_model_of
-
-    handle = chosen_site(ctx, site)
-    with closing(read_model_of(handle)) as model:
-        model.forget(range(handle.genesis.partitions))
-    writer = read_model_writer_of(handle, "0/1")
-    try:
-        while writer.behind():
-            writer.step()
-    finally:
-        writer.close()
-    note(f"the job table of {handle.name} is up to date; {counted(writer.counts['rows'], 'row')} written")
 
 
 def _print_job(answer: Mapping[str, Any]) -> None:

@@ -19,7 +19,7 @@ from finality.formats.text_files import read_text_file
 from finality.kafka.output_resume import resume_plain
 from finality.kafka.setup import create_topics as admin
 from finality.kafka.setup.retention import retention_differences
-from finality.redis.acl_users import FAILOVER_USER, acl_lines, failover_lines, read_model_lines, reader_line
+from finality.redis.acl_users import FAILOVER_USER, READERS, acl_lines, failover_lines, reader_line
 from finality.runtime.stderr_messages import note
 from finality.site.check_servers import check_servers, told_limits
 from finality.site.jobs import entries_left
@@ -43,9 +43,6 @@ app = typer.Typer(no_args_is_help=True, help="Create and check topics, permissio
 Principals = Annotated[
     list[str] | None, typer.Option("--principal", help="SERVICE=PRINCIPAL. Default: User:NAMESPACE-SERVICE.")
 ]
-
-
-_TABLE_USERS = ("projector", "reader")  # The Redis users of the job table.
 
 
 class LogTime(StrEnum):
@@ -152,16 +149,13 @@ def redis_users(
     ctx: typer.Context,
     passwords: Annotated[
         Path,
-        typer.Argument(help="File with one line 'NAME PASSWORD' for each voter, 'projector' and 'reader'."),
+        typer.Argument(help="File with one line 'NAME PASSWORD' for each voter and for 'reader'."),
     ],
     site: Annotated[str, typer.Option(help="Site that the voters belong to.")] = "primary",
-    serve: Annotated[
-        bool, typer.Option("--serve", help="Also let the voters write the job table, as 'finality serve' does.")
-    ] = False,
 ) -> None:
     """Print a Redis ACL file in which each voter can write only its own votes.
 
-    Passwords are printed as hashes. The user 'projector' writes the job table, and 'reader' is for CLI commands.
+    Passwords are printed as hashes. The user 'reader' is for commands, the API and other sites.
     The optional user 'failover' is a reader that may also write the lease of the automatic failover.
 
     Example: finality setup redis-users voters.txt
@@ -174,21 +168,14 @@ def redis_users(
         raise UsageError(f"{passwords}: each line must have the form 'VOTER PASSWORD'")
     handle = open_site(context_of(ctx), site)
     names = vote_store_names(handle)
-    voters = dict(rows)
-    # A voter may have the same name as a user of the job table.
-    free = voters.keys() - set(handle.context.site(site).voters)
-    others = {name: voters.pop(name) for name in _TABLE_USERS if name in free}
-    failover = voters.pop(FAILOVER_USER) if FAILOVER_USER in free else ""
-    if len(others) == 1:
-        raise UsageError(f"{passwords}: add a line for both {' and '.join(_TABLE_USERS)}, or for neither")
-    lines = acl_lines(names, site, voters, serve, reads_time=True, reads_memory=True)
-    if others:
-        lines += read_model_lines(
-            names, site, others["projector"], others["reader"], reads_votes=True, reads_memory=True
-        )
-    if failover:
-        lines.append(reader_line(names, site, FAILOVER_USER, failover, reads_votes=True))
-    if failover or handle.context.failover.is_on:
+    known = handle.context.site(site).voters
+    if unknown := [name for name, _ in rows if name not in (*known, *READERS)]:
+        raise UsageError(f"{passwords}: {unknown[0]!r} is not in sites.{site}.voters; add it there, or delete its line")
+    voters = {name: password for name, password in rows if name in known}
+    readers = {name: password for name, password in rows if name not in known}
+    lines = acl_lines(names, site, voters, reads_time=True)
+    lines += [reader_line(names, site, name, password) for name, password in readers.items()]
+    if FAILOVER_USER in readers or handle.context.failover.is_on:
         lines = failover_lines(names, site, lines, [*voters, FAILOVER_USER])
     typer.echo("\n".join(lines))
 

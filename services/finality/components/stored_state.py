@@ -65,7 +65,7 @@ NOTES = (
 OTHER = (
     Behaviour("Read positions in source topics", "Derived from the log", "Derived from the log"),
     Behaviour("Votes in Redis, and the validator's lease", _OWN, "Created again"),
-    Behaviour("The job index and the job table", "Built from the log", "Built from the log"),
+    Behaviour("The job index", "Built from the log", "Built from the log"),
     Behaviour("Configuration, action files and keys", "You deploy them to each site", "You restore them"),
 )
 

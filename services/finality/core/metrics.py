@@ -187,10 +187,6 @@ METRIC_DEFINITIONS: Mapping[str, MetricDefinition] = {
     "finality_publish_lag_records": MetricDefinition(
         "gauge", "Log records that the projector has not read", _PARTITION
     ),
-    "finality_table_rows_total": MetricDefinition("counter", "Rows written to the job table"),
-    "finality_table_lag_records": MetricDefinition(
-        "gauge", "Log records not yet applied to the job table; -1 if unknown"
-    ),
     # api
     "finality_index_rows_total": MetricDefinition("counter", "Jobs written to the job index"),
     "finality_index_lag_records": MetricDefinition(

@@ -7,6 +7,7 @@ position is saved with each batch, so a restart continues there.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable
 
 from msgspec.structs import replace
@@ -14,9 +15,10 @@ from msgspec.structs import replace
 from finality.core.errors import IntegrityFault, Retry
 from finality.core.log.read_entries import leads_to
 from finality.core.records import Record
-from finality.core.results.job_table import Checkpoint, encode_checkpoint
+from finality.core.results.checkpoint import Checkpoint, encode_checkpoint
 from finality.core.results.success_rate import Achieved
 from finality.index.horizon import Horizon
+from finality.index.partial_entry_decoder import decode_head
 from finality.index.run_merging import inherit
 from finality.index.write_index import Change, Ended, IndexWriter, change_of, count_ended
 from finality.kafka.client.read_to_end import read_to_end, start_offsets
@@ -68,6 +70,7 @@ class Backfill:
         past: list[Change] = []
         requests: list[Change] = []
         ended: dict[Ended, Achieved] = {}
+        blocks: defaultdict[tuple[int, str], list[int]] = defaultdict(list)
         tip = self._place.tip
         offset = self._place.offset
         count = 0
@@ -81,6 +84,8 @@ class Backfill:
                 self._oldest = record.timestamp
             for entry in reversed(entries):
                 change = change_of(entry, self._partition, record.timestamp)
+                if job := change.run.job if change is not None else decode_head(entry.entry).job:
+                    blocks[self._partition, job].append(offset)
                 if change is not None and change.request:
                     requests.append(change)
                 elif change is not None:
@@ -93,7 +98,7 @@ class Backfill:
         position = {self._partition: encode_checkpoint(place) if count else b""}
         if not count and tip.index:
             self._writer.note_loss(self._horizon.at_ms if self._horizon else self._oldest or self._first_time())
-        self._writer.write([*changes.values(), *requests], {}, ended, position, earlier, past)
+        self._writer.write([*changes.values(), *requests], {}, ended, position, earlier, past, blocks)
         self._place, self._fetched, self.is_done = place, records, not count
         if self.is_done and self._horizon is None:
             self._finished(self._oldest)

@@ -10,7 +10,7 @@ import msgspec
 from finality.core.contracts.document import BUILT_IN
 from finality.core.heartbeat_probe import PROBE_PREFIX
 from finality.core.log.read_entries import CertifiedEntry
-from finality.core.results.job_table import LatestEntry
+from finality.core.results.latest_entry import LatestEntry
 from finality.core.results.success_rate import Achieved
 from finality.index.run_merging import decode_run
 from finality.index.runs import RUN_ENTRY_KINDS, StoredRun

@@ -22,12 +22,13 @@ from finality.clock import show_moment
 from finality.core.interfaces import RecordReader
 from finality.core.log.read_entries import CertifiedEntry, LogStart, LogView
 from finality.core.progress import Work
-from finality.core.results.job_table import Checkpoint, decode_checkpoint, encode_checkpoint
+from finality.core.results.checkpoint import Checkpoint, decode_checkpoint, encode_checkpoint
 from finality.core.results.rows_from_state import entries_of_state
 from finality.core.results.success_rate import Achieved
 from finality.core.series_aliases import Aliases
 from finality.index.backfill import Backfill
 from finality.index.contract_version_cache import SplitLabels
+from finality.index.entry_blocks import Blocks
 from finality.index.horizon import horizon_of
 from finality.index.pending_changes import Batch, PendingPartition, batch_of
 from finality.index.tables import open_tables
@@ -73,7 +74,9 @@ class Destination(Protocol):
 
     rows: int
 
-    def write(self, changes: list[Change], marks: Mapping[int, Mark], ended: Mapping[Ended, Achieved], /) -> None:
+    def write(
+        self, changes: list[Change], marks: Mapping[int, Mark], ended: Mapping[Ended, Achieved], /, *, blocks: Blocks
+    ) -> None:
         """Write the changes and the log positions in one transaction. Raises `NotYet` if the call must be repeated."""
 
     def open_misses(self) -> list[str]:
@@ -160,9 +163,9 @@ class LogFollower:
             self._backfills = [row for row in self._backfills if not row.is_done]
             return self.indexed_records
         # Writing can need Kafka for a contract's labels, so the batch is kept until it has succeeded.
-        count, changes, marks, ended = self.read(timeout_s)
+        count, changes, marks, ended, blocks = self.read(timeout_s)
         try:
-            self._writer.write(changes, marks, ended)
+            self._writer.write(changes, marks, ended, blocks=blocks)
         except NotYet:
             return 0
         self._unwritten = None

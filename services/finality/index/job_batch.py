@@ -9,6 +9,7 @@ import msgspec
 
 from finality.index.attempt_timers import drop_timer
 from finality.index.database import Database, Texts
+from finality.index.entry_blocks import Blocks, decode_blocks, encode_blocks, with_offsets
 from finality.index.filter_groups import KIND, Kind
 from finality.index.job_counts import Tallied, Tallies
 from finality.index.judge_jobs import delete_verdicts, judge_jobs
@@ -45,11 +46,11 @@ class Entry(NamedTuple):
 
 
 _ENTRY = (*Entry._fields, "inherited")
-_INSERT_ENTRY = f"insert into entries ({', '.join(_ENTRY)}, id) values (?{', ?' * len(_ENTRY)})"
-_UPDATE_ENTRY = f"update entries set {', '.join(f'{name} = ?' for name in _ENTRY)} where id = ?"
+_INSERT_ENTRY = f"insert into entries ({', '.join(_ENTRY)}, blocks, id) values (?, ?{', ?' * len(_ENTRY)})"
+_UPDATE_ENTRY = f"update entries set {', '.join(f'{name} = ?' for name in _ENTRY)}, blocks = ? where id = ?"
 _LOAD = (
     f"select jobs.id, place, key, text, tags, member, kind, ended, counted, series, {KIND}, irregular, "
-    f"{', '.join(_ENTRY)} from jobs cross join entries on entries.id = jobs.id "
+    f"{', '.join(_ENTRY)}, blocks from jobs cross join entries on entries.id = jobs.id "
     "cross join kinds on kinds.id = kind where key = ?"
 )
 
@@ -63,7 +64,10 @@ class _Stored(msgspec.Struct, gc=False):
 
 
 class Job(msgspec.Struct, gc=False):
-    """A job with its latest entry. `stored` is None until it is in the tables."""
+    """A job with its latest entry. `stored` is None until it is in the tables.
+
+    `offsets` are those of the blocks that name it, as `decode_blocks` returns them.
+    """
 
     id: int
     place: int
@@ -71,6 +75,7 @@ class Job(msgspec.Struct, gc=False):
     entry: Entry
     stored: _Stored | None = None
     is_irregular: bool = False
+    offsets: str | None = ""
 
 
 class JobBatch:
@@ -135,6 +140,15 @@ class JobBatch:
         self._irregular.add(original.id)
         original.is_irregular = True
 
+    def note_blocks(self, blocks: Blocks) -> None:
+        """Add to the offsets of the jobs that the index has."""
+        self.load(key for _, key in blocks)
+        for (partition, key), offsets in blocks.items():
+            job = self._jobs[key]
+            if job is not None and job.offsets is not None and job.entry.partition == partition:
+                job.offsets = with_offsets(job.offsets, offsets)
+                self._changed[job.id] = job
+
     def judge_again(self, keys: Sequence[str]) -> None:
         """Have `flush` store the verdicts of these existing jobs again."""
         self.load(keys)
@@ -158,7 +172,7 @@ class JobBatch:
             job.run.certified_ms = changed_ms(job.place)
             at = bounded_time(job.run, job.run.began, job.place)
             values, job.stored = _columns(job, at, kind, kind_ids[kind], series_ids.get(name), is_shared)
-            entry = (*job.entry, encode_inherited(job.run), job.id)
+            entry = (*job.entry, encode_inherited(job.run), encode_blocks(job.offsets, job.entry.number), job.id)
             if before is None:
                 rows[_INSERT].append((*values, job.run.job))
                 rows[_INSERT_ENTRY].append(entry)
@@ -213,9 +227,10 @@ class JobBatch:
 
 
 def _job_of(base: Database, row: Sequence[Any]) -> Job:
-    entry = Entry._make(row[17:-1])
+    entry = Entry._make(row[17:-2])
     stored = _Stored(Texts(*row[2:5]), row[5], Tallied(Kind._make(row[10:16]), *row[6:10]))
-    return Job(row[0], row[1], decode_run(unpack(base, entry.entry), intact(row[-1])), entry, stored, bool(row[16]))
+    run = decode_run(unpack(base, entry.entry), intact(row[-2]))
+    return Job(row[0], row[1], run, entry, stored, bool(row[16]), decode_blocks(row[-1], entry.number))
 
 
 def _columns(

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from finality.core.error_excerpt import start_with_error
 from finality.core.job_key import job_key, parse_job_key
 from finality.core.results.job_filter import FoundJob, IndexedJob, JobFilter
-from finality.core.results.job_table import MAX_ROW_MESSAGE, LatestEntry, brief_attempts
+from finality.core.results.latest_entry import MAX_ROW_MESSAGE, LatestEntry, brief_attempts
 from finality.index.database import Candidates, Database, placeholders, sql_list
 from finality.index.filter_groups import Where, is_of_kind
 from finality.index.find_jobs import outside_series
@@ -129,7 +129,7 @@ def _jobs(base: Database, ids: list[int]) -> Iterator[FoundJob]:
 
 
 def _job_of(row: Row) -> FoundJob:
-    """Convert a row. Like the job table, this uses only the entry, unless an earlier outcome still applies."""
+    """Convert a row. Like a listing from the log, this uses only the entry, unless an earlier outcome still applies."""
     run = decode_run(row.entry)
     if row.inherited and run.kind == "amendment" and row.run.is_repeating:
         run = row.run

@@ -7,6 +7,7 @@ attempt. Each is kept as one string of bytes, because Python does not return the
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
@@ -15,6 +16,7 @@ import msgspec
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.success_rate import Achieved
 from finality.index.changes_from_entries import Change, Ended, Mark, count_ended, is_indexed
+from finality.index.entry_blocks import Blocks
 from finality.index.partial_entry_decoder import EntryHead, decode_head
 from finality.index.run_merging import decode_run, inherit
 
@@ -26,6 +28,7 @@ class Batch(NamedTuple):
     changes: list[Change]
     marks: dict[int, Mark]
     ended: dict[Ended, Achieved]
+    blocks: Blocks
 
 
 class _Kept(msgspec.Struct, gc=False):
@@ -62,6 +65,7 @@ class PendingPartition:
         self.size = 0
         self.is_urgent = False
         self.mark = Mark(b"", 0, 0)
+        self.blocks: defaultdict[tuple[int, str], list[int]] = defaultdict(list)
         self._open_misses = open_misses
         self._entries: dict[int, _Kept] = {}
         self._replaceable: dict[str, _Kept] = {}
@@ -73,6 +77,8 @@ class PendingPartition:
         """Take the entries of the next record. `other` gets those that do not describe a run."""
         for certified in entries:
             head = decode_head(certified.entry)
+            if head.job:
+                self.blocks[self.partition, head.job].append(certified.offset)
             is_kept = is_indexed(head.kind, head.job)
             if is_kept:
                 self._keep(head, certified, mark.at)
@@ -134,11 +140,13 @@ def batch_of(partitions: Iterable[PendingPartition]) -> Batch:
     records = 0
     changes: list[Change] = []
     marks = {}
+    blocks: dict[tuple[int, str], list[int]] = {}
     for pending in partitions:
         records += pending.records
         changes += pending.changes()
         marks[pending.partition] = pending.mark
+        blocks |= pending.blocks
     ended: dict[Ended, Achieved] = {}
     for change in changes:
         count_ended(ended, change.run)
-    return Batch(records, changes, marks, ended)
+    return Batch(records, changes, marks, ended, blocks)

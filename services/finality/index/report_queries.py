@@ -16,7 +16,7 @@ import msgspec
 
 from finality.core.contracts.document import BUILT_IN
 from finality.core.log.accept_blocks import LogTip
-from finality.core.results.job_table import Checkpoint
+from finality.core.results.checkpoint import Checkpoint
 from finality.core.series_aliases import Aliases
 from finality.index.counting_rules import counts_as_release
 from finality.index.database import Database, sql_list

@@ -11,8 +11,9 @@ from typing import Any
 
 from finality.core.errors import Retry
 from finality.core.log.accept_blocks import LogTip
-from finality.core.results.job_table import decode_checkpoint
+from finality.core.results.checkpoint import decode_checkpoint
 from finality.index.database import Database
+from finality.index.entry_blocks import has_blocks_column
 from finality.index.follow_log import log_identity
 from finality.index.read_index import IndexReader
 from finality.index.tables import READABLE_FORMS
@@ -34,10 +35,16 @@ def await_index(
     `limit_s` seconds.
     """
     with suppress(OSError, sqlite3.Error, Retry):
+        return follows_log(site, jobs) and _catches_up(site, jobs, progress, time.monotonic() + limit_s)
+    return False
+
+
+def follows_log(site: OpenSite, jobs: IndexReader) -> bool:
+    """Whether this process can read an index, and it is the index of the site's log."""
+    with suppress(OSError, sqlite3.Error, Retry):
         facts = jobs.ask(_table, "name, text from facts where name in ('form', 'history')")
         is_readable = facts.get("form") in READABLE_FORMS and jobs.ask(has_verdict_table)
-        if is_readable and facts.get("history") == log_identity(site):
-            return _catches_up(site, jobs, progress, time.monotonic() + limit_s)
+        return is_readable and jobs.ask(has_blocks_column) and facts.get("history") == log_identity(site)
     return False
 
 

@@ -6,7 +6,7 @@
 | `marks` | a partition: how far its log was read, and the time of the newest entry there |
 | `kinds` | a combination of the values by which lists are filtered, and the number of its jobs |
 | `jobs` | a job. `place` orders jobs by latest change; `ended` is in ns, or null if open or unknown; see `StoredRun` |
-| `entries` | a job's latest entry, with its proof and the fields that it inherits from earlier entries |
+| `entries` | a job's latest entry, with its proof, the fields that it inherits, and `blocks`; see `entry_blocks.py` |
 | `past` | an earlier outcome or miss of a job, or an amendment; see `past_entries.py` |
 | `verdicts` | how a run counts and whether its miss stands, unless the run is plain; see `verdict_table.py` |
 | `series` | a recurring job of a tenant, with the run that determines its status. A lower `rank` is more urgent |
@@ -32,6 +32,7 @@ from urllib.parse import quote
 
 from finality.core.errors import Retry, UsageError
 from finality.index.database import IndexUnusable
+from finality.index.entry_blocks import add_blocks_column, has_blocks_column
 from finality.index.file_errors import is_damage, write_error
 from finality.index.job_query import MISS
 from finality.index.past_entries import add_past_table
@@ -203,6 +204,8 @@ def open_tables(path: Path, history: str) -> SqliteFile:
         with connection.writing():
             if not has_verdict_table(connection):
                 add_verdict_table(connection)
+            if not has_blocks_column(connection):
+                add_blocks_column(connection)
     except sqlite3.DatabaseError as error:
         connection.close()
         raise write_error(path, error) from None

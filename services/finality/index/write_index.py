@@ -15,6 +15,7 @@ from finality.index.changes_from_entries import Change, Ended, Mark, change_of, 
 from finality.index.compression_dictionary import SiteDictionary
 from finality.index.counting_rules import counts_as_release_1_2
 from finality.index.database import Database
+from finality.index.entry_blocks import Blocks
 from finality.index.first_slots import move_first_slots
 from finality.index.job_batch import Entry, Job, JobBatch
 from finality.index.job_counts import recount
@@ -159,6 +160,7 @@ class IndexWriter:
         backfills: Mapping[int, bytes] = {},
         earlier: Iterable[StoredRun] = (),
         past: Iterable[Change] = (),
+        blocks: Blocks | None = None,
     ) -> None:
         """Write a batch in one transaction.
 
@@ -167,6 +169,7 @@ class IndexWriter:
         - `backfills` has the position from which each partition is still to be read backwards, or b"" when it is done.
         - `earlier` are older entries of indexed jobs, which only supply the fields that those jobs still lack.
         - `past` are all entries that a backfill has read, newest first.
+        - `blocks` says where the log names each job, also in entries that are no changes.
         """
         base = self._base
         changes = list(changes)
@@ -189,6 +192,7 @@ class IndexWriter:
                     jobs.note_compensation(change.run)
             for run in earlier:
                 jobs.complete(run)
+            jobs.batch.note_blocks(blocks or {})
             if self._has_current_rules:
                 jobs.links.join()
             jobs.batch.flush()

@@ -1,4 +1,4 @@
-"""Stores votes, leader leases and the job table in Redis.
+"""Stores votes and leases in Redis.
 
 Redis may lose all of it, because Kafka has the durable data.
 """

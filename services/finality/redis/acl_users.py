@@ -21,8 +21,8 @@ from finality.redis.vote_store import NAME
 _COMMANDS = "+eval +evalsha +mget +get +set +pttl +pexpire +del +ping +select"
 FAILOVER_USER = "failover"
 _GRANTING = "+eval +evalsha +mget +get +set +info"
-_READING = "+hget +hmget +hscan +ping +select"
-_EXTENDING = f"+eval +evalsha +hset +hlen +hrandfield +hdel +hincrby +unlink {_READING}"
+_READING = "+mget +pttl +ping +select"
+READERS = ("reader", FAILOVER_USER)  # These users read leases and votes, which the status and a failover need.
 
 
 def redis_user(names: Names, site: str, replica: str) -> str:
@@ -30,19 +30,11 @@ def redis_user(names: Names, site: str, replica: str) -> str:
     return f"{names.namespace}.{site}.{replica}"
 
 
-def acl_lines(
-    names: Names,
-    site: str,
-    passwords: Mapping[str, str],
-    serves: bool = False,
-    reads_time: bool = False,
-    reads_memory: bool = False,
-) -> list[str]:
+def acl_lines(names: Names, site: str, passwords: Mapping[str, str], reads_time: bool = False) -> list[str]:
     """Return ACL file lines for each voter in `passwords` (voter ID → password), and disable the default user.
 
-    With `serves`, a voter may also write the job table, because `finality serve` has one login for voter and projector.
-    With `reads_time`, it may run TIME, against which a single voter checks its clock. For `reads_memory`, see
-    `read_model_lines`. Passwords are written as SHA-256 hashes. The caller adds other users.
+    With `reads_time`, a voter may run TIME, against which a single voter checks its clock. Passwords are written as
+    SHA-256 hashes. The caller adds other users.
 
     Raises `UsageError` for a name that has a special meaning in a key pattern, and for an empty password.
     """
@@ -62,7 +54,7 @@ def acl_lines(
         keys = " ".join(f"~{partition}{what}" for what in ("lease", "prop", f"vote:{replica}"))
         lines.append(
             f"user {redis_user(names, site, replica)} reset on #{secret} resetchannels -@all {commands}"
-            f" %R~{partition}* {keys}" + (f" ({_extending(reads_memory)} ~{partition}jobs)" if serves else "")
+            f" %R~{partition}* {keys}"
         )
     return lines
 
@@ -78,39 +70,11 @@ def failover_lines(names: Names, site: str, lines: Sequence[str], writers: Colle
     return [line if line.endswith(" off") else line + rights[line.split()[1] in users] for line in lines]
 
 
-def _extending(reads_memory: bool) -> str:
-    return f"{_EXTENDING} +info" if reads_memory else _EXTENDING
-
-
-def read_model_lines(
-    names: Names, site: str, projector: str, reader: str, reads_votes: bool = False, reads_memory: bool = False
-) -> list[str]:
-    """Return ACL file lines for the job table's writer and reader. `projector` and `reader` are their passwords.
-
-    With `reads_votes`, the reader also sees leases, proposals and votes, which the status and a failover need. With
-    `reads_memory`, the writer may run INFO, so that it can shrink the table before Redis is full. Raises
-    `UsageError` as `acl_lines` does.
-    """
-    if not NAME.fullmatch(site):
-        raise UsageError(f"site {site!r}: use up to 63 letters, digits, '_', '.', '-'")
-    partition = names.redis(site, 0, "").replace(":0}", ":*}")
-    writer = _user_line(names, site, "projector", projector, f"{_extending(reads_memory)} ~{partition}jobs")
-    return [writer, reader_line(names, site, "reader", reader, reads_votes)]
-
-
-def reader_line(names: Names, site: str, user: str, password: str, reads_votes: bool) -> str:
-    """Return the ACL file line of a user that reads the job table, and with `reads_votes` also the votes."""
-    partition = names.redis(site, 0, "").replace(":0}", ":*}")
-    reading = _READING
-    readable = f"%R~{partition}jobs"
-    if reads_votes:
-        reading += " +mget +pttl"
-        readable += "".join(f" %R~{partition}{what}" for what in ("lease", "prop", "vote:*"))
-    return _user_line(names, site, user, password, f"{reading} {readable}")
-
-
-def _user_line(names: Names, site: str, user: str, password: str, rights: str) -> str:
+def reader_line(names: Names, site: str, user: str, password: str) -> str:
+    """Return the ACL file line of a user that reads leases, proposals and votes. Raises `UsageError`."""
     if not password:
         raise UsageError(f"{user}: the password is empty, which would let anyone connect; set one")
     secret = hashlib.sha256(password.encode()).hexdigest()
-    return f"user {redis_user(names, site, user)} reset on #{secret} resetchannels -@all {rights}"
+    partition = names.redis(site, 0, "").replace(":0}", ":*}")
+    keys = " ".join(f"%R~{partition}{what}" for what in ("lease", "prop", "vote:*"))
+    return f"user {redis_user(names, site, user)} reset on #{secret} resetchannels -@all {_READING} {keys}"

@@ -18,16 +18,26 @@ def remove_keys(
 
     That is all of them if Redis does not respond or the user may not delete. Most expire within ten minutes anyway.
     """
-    what = ["lease", "prop", "jobs", *(f"vote:{voter}" for voter in voters)]
+    what = ["lease", "prop", *(f"vote:{voter}" for voter in voters)]
     keys = [names.redis(site, partition, one) for partition in range(partitions) for one in what]
     with closing(RedisService(url, options, time.monotonic)) as service:
-        for command in ("DEL", "EXISTS"):
-            answers = None
-            for _ in range(service.tries + 1):
-                if service.begin((), service.pack([(command, key) for key in keys])):
-                    answers = service.finish()
-                if answers is not None:
-                    break
-            if answers is None:
-                return keys
-        return [key for key, answer in zip(keys, answers or (), strict=True) if answer]
+        found = None if _send(service, "DEL", keys) is None else _send(service, "EXISTS", keys)
+    return keys if found is None else [key for key, exists in zip(keys, found, strict=True) if exists]
+
+
+def remove_job_table(url: str, options: RedisOptions, names: Names, site: str, partitions: int) -> None:
+    """Delete the cache of jobs that releases up to 1.3 kept, which never expires.
+
+    Nothing happens if Redis does not respond or the user may not delete it.
+    """
+    with closing(RedisService(url, options, time.monotonic)) as service:
+        _send(service, "UNLINK", [names.redis(site, partition, "jobs") for partition in range(partitions)])
+
+
+def _send(service: RedisService, command: str, keys: Sequence[str]) -> list[object] | None:
+    """Send a command for each key, and return the answers, or None after an error."""
+    for _ in range(service.tries + 1):
+        is_sent = service.begin((), service.pack([(command, key) for key in keys]))
+        if is_sent and (answers := service.finish()) is not None:
+            return answers
+    return None

@@ -94,16 +94,11 @@ class Script(NamedTuple):
 
 
 class Call(NamedTuple):
-    """One run of a script on one key. `data` holds further arguments, which are already encoded.
-
-    `packed` has the number of the last arguments, and those in RESP.
-    """
+    """One run of a script on one key."""
 
     script: Script
     key: str
     args: tuple[str, ...]
-    data: Sequence[bytes] = ()
-    packed: tuple[int, bytes] = (0, b"")
 
 
 class _Wire(Protocol):
@@ -189,10 +184,8 @@ def _connection(url: str, options: RedisOptions, configured_hosts: Sequence[str]
 def _packed(call: Call, is_loaded: bool) -> bytes:
     """The call in RESP. The library's packer takes four times as long for the many arguments of a write."""
     script = ("EVALSHA", call.script.digest) if is_loaded else ("EVAL", call.script.text)
-    parts = [*[text.encode() for text in (*script, "1", call.key, *call.args)], *call.data]
-    arguments = b"".join([b"$%d\r\n%b\r\n" % (len(part), part) for part in parts])
-    count, packed = call.packed
-    return b"*%d\r\n%b%b" % (len(parts) + count, arguments, packed)
+    parts = [text.encode() for text in (*script, "1", call.key, *call.args)]
+    return b"*%d\r\n%b" % (len(parts), b"".join([b"$%d\r\n%b\r\n" % (len(part), part) for part in parts]))
 
 
 def _without_secret(url: str) -> str:

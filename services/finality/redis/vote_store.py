@@ -125,13 +125,13 @@ class RedisVoteStore:
         """A one-line error for each server that is failing."""
         return tuple(str(server.trouble) for server in self._servers if server.trouble is not None)
 
-    def check(self) -> None:
-        """Test every server with the permissions that voting needs. One must respond, and none may reject this user.
+    def check(self, may_write: bool = True) -> None:
+        """Test every server with a voter's or a reader's permissions. One must respond, and none may reject this user.
 
         This is for startup, so that a wrong password is reported instead of retried. It leaves no data behind. Raises
         `DependencyError` or `UsageError`.
         """
-        probe = (LeaseWrite(0, "release"),)
+        probe = (LeaseWrite(0, "release"),) if may_write else ()
         tries = max(server.tries for server in self._servers)
         is_answered = any(self.exchange(probe, {0: (self._replica,)}) is not None for _ in range(tries))
         troubles: list[FinalityError] = [server.trouble for server in self._servers if server.trouble is not None]

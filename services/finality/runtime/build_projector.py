@@ -1,8 +1,7 @@
-"""Builds the services that derive data from the certified log: the projector and the job table's writer."""
+"""Builds the projector, which derives the output topics from the certified log."""
 
 from __future__ import annotations
 
-import secrets
 from functools import partial
 
 from finality.clock import SystemClock
@@ -10,34 +9,36 @@ from finality.core.interfaces import NoStepHook, StepHook
 from finality.core.log.input_loss import InputLoss
 from finality.core.log.read_entries import LogStart, LogView
 from finality.core.partition_slots import slot_of
+from finality.kafka.client.concurrent_calls import call_in_background
 from finality.kafka.client.transaction import KafkaTransactionSink
 from finality.kafka.load_state import plain_tails
 from finality.kafka.log_start import last_commit, resume_log
 from finality.kafka.output_resume import InputRecords, emptied_outputs, plain_tail
 from finality.kafka.send_command import read_control
 from finality.kafka.setup.topic_plan import write_limit
+from finality.redis.remove_keys import remove_job_table
 from finality.runtime.read_batching import OUTPUT_BEAT_S, gathering
 from finality.runtime.report_progress import ProgressReports
 from finality.runtime.run_loop import CombinedLoop, Loop
-from finality.runtime.service_log import SERVICE_LOG, tell_troubles
+from finality.runtime.service_log import tell_troubles
 from finality.runtime.start_check import require_start
 from finality.runtime.telemetry.health import publish_work
-from finality.site.log_reader import origin_of
-from finality.site.open_site import OpenSite, read_model_of
-from finality.workers.job_table_writer import ReadModelWriter
+from finality.site.open_site import OpenSite, redis_options, vote_store_names
 from finality.workers.projector import Projector
-
-__all__ = ["origin_of", "plain_projector_of", "projector_of", "read_model_writer_of"]
 
 _AHEAD = 100  # batches that an output topic's sink accepts while a transaction is in progress
 _REST_S = 30.0  # A sink that writes nothing for this long closes its producer.
 
 
 def projector_of(site: OpenSite, slot: str, probe: StepHook | None = None) -> Loop:
-    """Build the projector's loops: the output topics, and the job table if Redis is configured."""
+    """Build the projector's loop. It also removes the job table that an earlier release has left in Redis."""
     plain = plain_projector_of(site, slot, probe)
-    table = [read_model_writer_of(site, slot)] if site.redis.all and site.context.outputs.job_table else []
-    return CombinedLoop(plain, *table, ProgressReports(site, plain))
+    options = redis_options(site.context, site.name)
+    for url in site.redis.all[:1]:
+        call_in_background(
+            partial(remove_job_table, url, options, vote_store_names(site), site.name, site.genesis.partitions)
+        )
+    return CombinedLoop(plain, ProgressReports(site, plain))
 
 
 def plain_projector_of(site: OpenSite, slot: str, probe: StepHook | None = None) -> Projector:
@@ -103,20 +104,3 @@ def _start_of(site: OpenSite, partition: int, tails: dict[str, int]) -> LogStart
     if site.is_mirrored:
         return None
     return resume_log(site.kafka, site.names, site.genesis_value, site.home, partition, tails.values())
-
-
-def read_model_writer_of(site: OpenSite, slot: str) -> ReadModelWriter:
-    """Build the loop that writes the job table, with the real drivers."""
-    clock = SystemClock()
-    partitions = slot_of(slot, site.genesis.partitions)
-    views = {partition: LogView(site.genesis_value, partition, site.home) for partition in partitions}
-    log = site.reader("log", dict.fromkeys(partitions, 0))
-    model = read_model_of(site)
-    SERVICE_LOG.asks("redis_away", lambda: str(model.trouble or ""), site=site.name)
-    batches = gathering(log, OUTPUT_BEAT_S)
-    writer = ReadModelWriter(views, batches, model, clock, secrets.token_hex(8), origin=partial(origin_of, site))
-    publish_work(
-        lambda: writer.work(str(model.trouble or "")),
-        lambda: [row._replace(what=f"{row.what} for the job table") for row in log.work()],
-    )
-    return writer

@@ -9,17 +9,15 @@ from contextlib import closing
 from finality.core.errors import FinalityError
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.setup.broker_limits import broker_limits
-from finality.kafka.setup.refused_settings import warn
 from finality.kafka.setup.topic_plan import Difference
-from finality.redis.acl_users import redis_user
+from finality.redis.acl_users import READERS, redis_user
 from finality.redis.version_and_clock import ServerFacts, facts_of, memory_of
 from finality.settings import Context
-from finality.site.open_site import OpenSite, open_site, read_model_of, redis_options, vote_store_names, vote_store_of
+from finality.site.open_site import OpenSite, open_site, redis_options, vote_store_names, vote_store_of
 
 _TIMEOUT_S = 2.0
 _OLDEST = (7, 0)
-_NO_PARTITION = -1  # It has no table, so trying the writer's script on it changes nothing.
-_FULL = 0.97  # The job table shrinks from 0.9 of `maxmemory`, so more than this is other data or a stopped projector.
+_FULL = 0.9
 _APART_S = 5.0  # The tolerated clock skew, which is the same as between voters.
 
 
@@ -34,45 +32,31 @@ def check_servers(context: Context, name: str, wall: Callable[[], float] = time.
 
 
 def _redis_errors(site: OpenSite) -> tuple[str, ...]:
-    """Use Redis as a voter does, or only read the job table if the configured user is one that may not vote."""
+    """Use Redis as a voter does, or only read from it if the configured user is one that may not vote."""
     options = site.context.site(site.name)
-    table_users = [redis_user(vote_store_names(site), site.name, user) for user in ("projector", "reader")]
+    readers = [redis_user(vote_store_names(site), site.name, user) for user in READERS]
     try:
-        if options.redis.username in table_users:
-            with closing(read_model_of(site)) as table:
-                table.heads([0])
-            return ()
         with closing(vote_store_of(site, options.voters[0], "check", _TIMEOUT_S)) as store:
-            store.check()
+            store.check(may_write=options.redis.username not in readers)
             return store.troubles
     except FinalityError as error:
         return (str(error),)
 
 
 def _memory_problems(site: OpenSite) -> list[Difference]:
-    """Return the servers that are too full for votes, and warn if the job table's writer could not notice that."""
+    """Return the servers that are too full for votes."""
     options = redis_options(site.context, site.name)
     memories = [memory_of(url, options) for url in site.redis.all]
-    if memories[0] is None and site.context.outputs.job_table and _writes_job_table(site):
-        warn(
-            f"Redis at {site.name} does not let this user run INFO, so the job table may crowd out votes if Redis has "
-            "a maxmemory and evicts keys; add +info to the user's ACL, or set maxmemory-policy to noeviction"
-        )
     return [
         Difference(
             "redis",
             "memory",
             f"{row.used_bytes / 1e6:.0f} of {row.limit_bytes / 1e6:.0f} MB in use, with the policy {row.policy}",
-            "below 90%, so that votes and leases fit; start the projector, delete other keys or raise maxmemory",
+            "below 90%, so that votes and leases fit; delete other keys or raise maxmemory",
         )
         for row in memories  # With `allkeys-*`, a shared cache is always full, and evicts keys to make room.
         if row is not None and 0 < _FULL * row.limit_bytes < row.used_bytes and not row.policy.startswith("allkeys")
     ]
-
-
-def _writes_job_table(site: OpenSite) -> bool:
-    with closing(read_model_of(site)) as table:
-        return table.exchange((), [_NO_PARTITION]) is not None
 
 
 def told_limits(context: Context, name: str, wall: Callable[[], float] = time.time) -> list[Difference]:

@@ -15,8 +15,7 @@ from finality.core.log.accept_blocks import LogTip
 from finality.core.log.read_entries import CertifiedEntry, LogStart, LogView
 from finality.core.progress import Work
 from finality.core.records import Record
-from finality.core.results.job_table import Checkpoint, ReadModelStart
-from finality.core.results.rows_from_state import entries_of_state
+from finality.core.results.checkpoint import Checkpoint
 from finality.kafka.client.read_to_end import read_to_end, start_offsets
 from finality.kafka.client.reader import KafkaReader
 from finality.kafka.load_state import Verified
@@ -37,17 +36,6 @@ class LogRecord(NamedTuple):
 def start_at(checkpoint: Checkpoint | None) -> LogStart | None:
     """Return the position of a checkpoint. In this module, None means the start of a partition."""
     return None if checkpoint is None else LogStart(checkpoint.tip, checkpoint.offset)
-
-
-def origin_of(site: OpenSite, partition: int, offset: int = 0) -> ReadModelStart | None:
-    """Return the saved state's position and jobs if the log no longer holds an offset, and None while it does.
-
-    Raises as `last_state` does.
-    """
-    found = saved_state(site, partition, offset)
-    if found is None:
-        return None
-    return ReadModelStart(found.block.before, found.block.offset, entries_of_state(found.state, found.marker.index))
 
 
 def saved_state(site: OpenSite, partition: int, offset: int = 0) -> Verified | None:

@@ -1,4 +1,4 @@
-"""Opens a configured site, and gives access to its logs, its vote store and its job table."""
+"""Opens a configured site, and gives access to its logs and its vote store."""
 
 from __future__ import annotations
 
@@ -23,7 +23,6 @@ from finality.kafka.client.reader import KafkaReader
 from finality.kafka.mirror_reader import MirrorReader
 from finality.kafka.setup.create_topics import read_genesis
 from finality.kafka.setup.generations import newest_names
-from finality.redis.read_model_store import RedisReadModel
 from finality.redis.server_connection import RedisOptions
 from finality.redis.vote_store import RedisVoteStore
 from finality.settings import Context
@@ -151,10 +150,3 @@ def options_of_table(context: Context, row: RedisTable) -> RedisOptions:
         sentinel_username=row.sentinel_username,
         sentinel_password=row.sentinel_password,
     )
-
-
-def read_model_of(site: OpenSite) -> RedisReadModel:
-    """Return a site's job table, for readers and writers. Raises `UsageError` if no Redis is configured."""
-    url = next(iter(site.redis.all), "")
-    options = redis_options(site.context, site.name)
-    return RedisReadModel(url, vote_store_names(site), site.name, options, site.context.outputs.job_table_rows)

@@ -49,7 +49,7 @@ def test_a_grant_that_survives_a_restart_is_discarded(program):
 
 def test_voters_and_the_failover_user_may_write_and_readers_may_only_read(program):
     lines = acl_lines(NAMES, "primary", {"r1": "secret"})
-    lines += [reader_line(NAMES, "primary", name, "secret", reads_votes=True) for name in ("reader", FAILOVER_USER)]
+    lines += [reader_line(NAMES, "primary", name, "secret") for name in ("reader", FAILOVER_USER)]
     with RedisServer(program, acl=failover_lines(NAMES, "primary", lines, ["r1", FAILOVER_USER])) as server:
         stores = {
             name: GrantStore(

@@ -18,10 +18,10 @@ from finality.api.http.change_stream import Changes
 from finality.api.http.job_responses import job_of_change
 from finality.core.log.read_entries import CertifiedEntry, LogView
 from finality.index.follow_log import LogFollower
+from finality.index.job_history import entries_about
 from finality.index.read_index import IndexReader
 from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter
-from finality.site.jobs import speaks_of
 from finality.sources.base import SourceSettings
 from finality.sources.canonical import Canonical
 from support.api.given_backend import Given
@@ -113,8 +113,7 @@ class ApiCase:
 
     def history(self, key: str, partition: int) -> tuple[int, list[CertifiedEntry]]:
         """The certified entries of a job, in the form that a real site returns."""
-        name = f'"job":"{key}"'.encode()
-        return 0, [entry for entry in self.entries() if speaks_of(entry, name)]
+        return 0, entries_about(key, self.entries())
 
     @contextmanager
     def client(self) -> Iterator[TestClient[Any]]:

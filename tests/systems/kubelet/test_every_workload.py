@@ -165,7 +165,7 @@ def test_the_collector_reports_a_build(release, site, outside):
 def test_a_failure_is_alerted_and_listed(release, site, outside):
     site.alerts_on_a_failure(outside)
     metrics = release.kubectl("get pods -l app.kubernetes.io/component=projector -o name").strip()
-    site.wait(lambda: "run/alerted" in release.finality(metrics, "jobs list --json"), "the job table")
+    site.wait(lambda: "run/alerted" in release.finality(metrics, "jobs list --json"), "the listing")
 
 
 @shows_working("agent")

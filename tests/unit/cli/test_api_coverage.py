@@ -20,7 +20,7 @@ WITHOUT_API = {
     "It always reports to the API at FINALITY_URL.": "exec, agent",
     "It starts or stops processes on this machine.": "demo, serve, run, simulate, stack up, stack status, stack logs, "
     "stack down, fleets stop",
-    "It prepares or repairs the servers that the API needs.": "setup apply, setup check, setup resume, jobs rebuild, "
+    "It prepares or repairs the servers that the API needs.": "setup apply, setup check, setup resume, "
     "site voters, site fold, site add, site rebuild, site remove, site accept-loss, archive restore, restore",
     "It belongs to a failover, which must work while the API is down.": "site switchover, site failover, "
     "site takeover, site watch, site pause, site back, site failback, site fork, site lag, drills run",

@@ -16,7 +16,7 @@ from finality.core.errors import UsageError
 from finality.core.event import ORDER_LABEL
 from finality.core.log.genesis import decode_genesis
 from finality.core.notes import Notes
-from finality.core.results.job_table import latest_entry_of
+from finality.core.results.latest_entry import latest_entry_of
 from finality.site.jobs import LatestEntries
 from support.api.rerun_chain import CHAIN, RerunChain
 from support.api.retried_runs import MANY, RETRIED, SINGLE, retried_runs
@@ -33,8 +33,8 @@ def output(tmp_path, monkeypatch):
         monkeypatch.setattr("finality.api.backend.notes.private_notes", lambda site: Notes())
         monkeypatch.setattr("finality.cli.direct_access.chosen_site", lambda *_: site)
         monkeypatch.setattr("finality.cli.direct_access._places", Mock(side_effect=UsageError("psycopg is missing")))
-        monkeypatch.setattr("finality.api.backend.runs.history_of", lambda _, key, *__: (*case.history(key, 0), ""))
-        monkeypatch.setattr("finality.api.backend.runs.latest_entries", lambda *_: LatestEntries(rows, [], "", {}))
+        monkeypatch.setattr("finality.api.backend.runs.history_of", lambda _, __, key, order: case.history(key, 0))
+        monkeypatch.setattr("finality.api.backend.runs.latest_entries", lambda *_: LatestEntries(rows, [], {}))
         yield lambda *words: CliRunner().invoke(jobs.app, words, catch_exceptions=False).stdout
 
 

@@ -16,7 +16,7 @@ from finality.core.errors import UsageError
 from finality.core.hashing import encode
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.notes import Notes
-from finality.core.results.job_table import latest_entry_of, read_row, row_of
+from finality.core.results.latest_entry import latest_entry_of
 from finality.site.jobs import LatestEntries
 from support.command import CommandResult, faults_of, finality
 from support.histories.small_partition import BASE, JOB, Partition
@@ -95,13 +95,12 @@ def test_jobs_list_and_show_name_the_job(monkeypatch: pytest.MonkeyPatch) -> Non
     history = [
         CertifiedEntry(n, n, 0, encode(row), b"", bytes(32), 0, 1, 1, ()) for n, row in enumerate(part.entries, 1)
     ]
-    stored = read_row(b"0" + row_of(*latest_entry_of(history[-1])).word)
-    assert stored is not None
+    _, latest = latest_entry_of(history[-1])
     monkeypatch.setattr("finality.cli.direct_access.chosen_site", lambda *_: SimpleNamespace(genesis=part.genesis))
     monkeypatch.setattr("finality.cli.direct_access._places", Mock(side_effect=UsageError("psycopg is missing")))
-    monkeypatch.setattr("finality.api.backend.runs.history_of", lambda *_: (0, history, ""))
+    monkeypatch.setattr("finality.api.backend.runs.history_of", lambda *_: (0, history))
     monkeypatch.setattr(
-        "finality.api.backend.runs.latest_entries", lambda *_: LatestEntries({JOB: (0, stored[1])}, [], "", {})
+        "finality.api.backend.runs.latest_entries", lambda *_: LatestEntries({JOB: (0, latest)}, [], {})
     )
 
     def out(*words: str) -> str:

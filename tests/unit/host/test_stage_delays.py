@@ -113,7 +113,7 @@ def test_a_rebuild_by_the_watchdog_does_not_make_a_stage_healthy(process):
 
 
 def test_a_stage_that_waits_gives_the_reason(process):
-    process.run(40, lambda: [Work("writing the job table", 0, "Redis refused the connection")])
+    process.run(40, lambda: [Work("writing the votes", 0, "Redis refused the connection")])
     assert process.problem().endswith("for over 30 s: Redis refused the connection")
 
 

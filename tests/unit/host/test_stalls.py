@@ -120,7 +120,7 @@ def test_an_outage_is_reported_as_such_and_the_clients_get_time_to_recover_after
 
 
 def test_a_stage_that_backs_off_gets_only_new_shared_clients_and_is_reported_with_its_reason(process):
-    process.run(190, [Work("writing the job table", 0, "Redis refused the connection")])
+    process.run(190, [Work("writing the votes", 0, "Redis refused the connection")])
     assert process.rebuilds == []
     assert process.renewals == [62, 182]
     assert process.alerts[0].endswith(": Redis refused the connection")
@@ -169,7 +169,6 @@ def test_an_outage_with_its_own_alert_explains_the_stages_that_wait_for_it():
 
     assert groups() == {"copier", "projector"}
     assert groups(MonitorProblem("SITE_SILENT", "primary", "")) == {"projector", "site/primary"}
-    assert groups(MonitorProblem("STALLED", "r1", "no answer from Redis", "REDIS")) == {"copier", "outcomes"}
     assert groups(MonitorProblem("STALLED", "r1", "start r2 (VOTERS)")) == {"copier", "projector", "outcomes"}
     assert groups(MonitorProblem("KAFKA_UNREACHABLE", "", "")) == {"outcomes"}
 

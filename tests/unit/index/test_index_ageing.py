@@ -199,9 +199,9 @@ def test_the_lag_counts_what_is_read_but_not_yet_written(site: Site, tmp_path: P
     write = IndexWriter.write
     seen = []
 
-    def watched(*words):
+    def watched(*words, **named):
         seen.append((index.metrics()[1].value, index.behind(), bool(index.jobs.catching_up)))
-        write(*words)
+        write(*words, **named)
 
     with index_in(tmp_path) as index, patch.object(IndexWriter, "write", watched):
         catch_up(index)
@@ -308,7 +308,8 @@ def test_the_index_waits_for_a_saved_state_instead_of_ending_its_service(site: S
 def test_jobs_show_prints_the_saved_state_without_a_proof(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     site.cut_before(20)
     monkeypatch.setattr("finality.cli.direct_access.chosen_site", lambda *_: site)
-    monkeypatch.setattr("finality.api.backend.runs.history_of", lambda *_: (0, [], ""))
+    monkeypatch.setattr("finality.cli.direct_access._places", lambda site: ([], []))
+    monkeypatch.setattr("finality.api.backend.runs.history_of", lambda *_: (0, []))
     monkeypatch.setattr("finality.api.backend.notes.private_notes", lambda site: Notes())
     assert "no proof" in CliRunner().invoke(jobs_command.app, ["show", OPEN], catch_exceptions=False).stdout
     shown = json.loads(CliRunner().invoke(jobs_command.app, ["show", OPEN, "--json"]).stdout)

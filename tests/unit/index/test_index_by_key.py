@@ -1,4 +1,4 @@
-"""`jobs list` gets the same answer from the index as from the latest entries in the job table."""
+"""`jobs list` gets the same answer from the index as from the latest entries in the log."""
 
 import itertools
 import random
@@ -10,7 +10,7 @@ import pytest
 
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.job_filter import JobFilter, find_jobs
-from finality.core.results.job_table import latest_entry_of
+from finality.core.results.latest_entry import latest_entry_of
 from finality.index import jobs_by_key
 from finality.index.jobs_by_key import count_by_origin, first_jobs, newest_first
 from finality.index.read_index import IndexReader
@@ -59,7 +59,7 @@ def site(tmp_path_factory):
 
 @pytest.mark.parametrize("few", [0, 1_000])
 @pytest.mark.parametrize("fields", FILTERS, ids=str)
-def test_the_index_lists_what_the_job_table_lists(site, fields, few, monkeypatch):
+def test_the_index_lists_what_the_log_lists(site, fields, few, monkeypatch):
     monkeypatch.setattr(jobs_by_key, "_FEW", few)
     (jobs, latest), wanted = site, JobFilter(**fields)
     for tenants, limit, ended_only in itertools.product((None, {"acme"}), (0, 3), (False, True)):

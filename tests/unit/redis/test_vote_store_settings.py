@@ -109,14 +109,21 @@ def test_acl_file_lists_each_voter_with_hashed_password() -> None:
 
 
 def test_reader_acl_allows_status_and_failover_reads_but_no_writes(monkeypatch, tmp_path, capsys):
-    (tmp_path / "users").write_text("projector one\nreader two\n")
+    (tmp_path / "users").write_text("reader two\n")
     for name, found in {"context_of": None, "open_site": MagicMock(), "vote_store_names": Names("n", 2)}.items():
         monkeypatch.setattr(setup, name, MagicMock(return_value=found))
     setup.redis_users(None, tmp_path / "users")
-    projector, reader = users_of(capsys.readouterr().out)
+    (reader,) = users_of(capsys.readouterr().out)
     store = RedisVoteStore(["redis://127.0.0.1:1"], Names("n", 2), "primary", "status", "status")  # It never connects.
     sent = [(str(name).lower(), key) for name, *keys in store._pack((3, ("r1", "r2"))).commands for key in keys]
     assert len(sent) == 5
-    assert all(reader.may(*row) and not projector.may(*row) for row in sent)
-    assert reader.may("hscan", Names("n", 2).redis("primary", 3, "jobs"))
+    assert all(reader.may(*row) for row in sent)
     assert reader.writes == ()
+
+
+def test_a_name_that_is_no_voter_gets_no_right_to_vote(monkeypatch, tmp_path):
+    (tmp_path / "users").write_text("projector one\nreader two\n")
+    for name in ("context_of", "open_site", "vote_store_names"):
+        monkeypatch.setattr(setup, name, MagicMock())
+    with pytest.raises(UsageError, match=r"'projector' is not in sites\.primary\.voters; add it there, or delete"):
+        setup.redis_users(None, tmp_path / "users")

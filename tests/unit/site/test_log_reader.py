@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -18,7 +17,6 @@ from finality.core.records import Record
 from finality.features.drills.run import Followed
 from finality.index import follow_log
 from finality.lab.demo import Tally
-from finality.settings import Context
 from finality.site import await_command, jobs, log_reader
 from finality.site.audit.control_tail import ControlTail
 from finality.site.log_reader import LogReader, PartitionScan, open_log, view_of
@@ -138,10 +136,7 @@ def test_the_index_resumes_from_its_file(site: Any, tmp_path: Path, monkeypatch:
     assert numbers == {0: site.entries[-1].number}
 
 
-def test_a_feed_continues_a_listing(site: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    empty_table = SimpleNamespace(heads=lambda partitions: {0: SimpleNamespace(mark=b"")}, close=lambda: None)
-    monkeypatch.setattr(jobs, "read_model_of", lambda site: empty_table)
-    site.context = Context(sites={})
+def test_a_feed_continues_a_listing(site: Any) -> None:
     listed = jobs.latest_entries(site)
     assert listed.resume[0] == LogStart(listed.resume[0].tip, HALF)
     site.grow()

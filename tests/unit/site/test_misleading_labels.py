@@ -13,8 +13,8 @@ from finality.core.log.accept_blocks import first_tip
 from finality.core.log.genesis import decode_genesis
 from finality.core.log.read_entries import LogView
 from finality.core.quorum.check_saved_state import find_block
+from finality.index.job_history import entries_about
 from finality.site.fork.diverged_outcomes import SharedLog, outcomes_behind
-from finality.site.jobs import speaks_of
 from finality.verify.drill_report.read_site_logs import Partition, Site
 from finality.verify.refold import Refold
 from support.histories.borg_history import HOME, encoded_event, event_records, initial_records
@@ -66,7 +66,7 @@ def test_a_fork_report_does_not_list_an_open_job_as_an_outcome(kind):
 @pytest.mark.parametrize("labels", [{"job": OTHER}, {"error": "NO_SUCH_JOB"}])
 def test_an_entry_belongs_to_the_history_of_its_own_job_only(labels):
     entry = History(**labels).labelled
-    assert [speaks_of(entry, f'"job":"{job}"'.encode()) for job in (JOB, OTHER)] == [True, False]
+    assert [entries_about(job, [entry]) for job in (JOB, OTHER)] == [[entry], []]
 
 
 def test_a_drill_report_counts_only_real_digests(monkeypatch):

@@ -16,7 +16,7 @@ STANDARD_TERMS = {
     *("rate limit", "autoscaling", "invalid", "SLA", "RPO", "RTO", "retention", "state machine", "failover"),
     *("switchover", "active site", "partition leader", "unmet", "missing", "credentials", "CA", "URL", "reject"),
     *("source status", "position", "cursor", "metric", "unreachable", "pipeline", "headroom", "disk space"),
-    *("duplicate", "action request", "pause", "guarantee", "caller", "fast path", "output topic", "job table"),
+    *("duplicate", "action request", "pause", "guarantee", "caller", "fast path", "output topic"),
     *("configuration", "certified"),
 }
 

@@ -1,4 +1,4 @@
-"""The store of runs. It chooses between the job index, the job table and the certified log."""
+"""The store of runs. It chooses between the job index and the certified log."""
 
 from __future__ import annotations
 
@@ -20,20 +20,23 @@ from finality.core.log.accept_blocks import LogTip
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.job_filter import FoundJob, JobFilter, find_jobs
 from finality.index.clock_hint import clock_hint
+from finality.index.job_history import history_of
 from finality.index.jobs_by_key import count_by_origin, first_jobs, newest_first, without_series
 from finality.index.read_index import IndexReader
 from finality.index.redaction import hide_fields, hide_history
-from finality.index.reuse_service_index import await_index, indexed_tips
+from finality.index.reuse_service_index import await_index, follows_log, indexed_tips
 from finality.index.rows import Row
 from finality.index.run_merging import merge_entries
 from finality.index.runs import RUN_ENTRY_KINDS, StoredRun
 from finality.index.successors import links_of_run
 from finality.index.timeline.adapter.version_4.inherited_results import is_reopened
-from finality.site.jobs import Coverage, history_of, latest_entries, saved_job
+from finality.site.jobs import Coverage, latest_entries, saved_job
 from finality.site.open_site import OpenSite
 
-_INDEX_WAIT_S = 1.0  # If an index needs longer to reach the end of the log, the job table is used.
+_INDEX_WAIT_S = 1.0
+_LISTING_WAIT_S = 5.0  # If an index needs longer to reach the end of the log, a listing scans the log.
 _LISTING_S = 300.0
+_NO_INDEX = "no service keeps a current job index that this process can read"
 
 
 class JobHistory(NamedTuple):
@@ -41,7 +44,6 @@ class JobHistory(NamedTuple):
 
     partition: int
     entries: list[CertifiedEntry]
-    trouble: str = ""  # This says why the job table could not be used.
 
 
 class FoundRun(NamedTuple):
@@ -71,12 +73,12 @@ class RunListing(NamedTuple):
     tips: list[LogTip]  # The listing includes each partition up to this entry.
     coverage: list[Coverage]
     origins: Counter[str]  # If nothing matches, this counts the caller's jobs by `tenant/source`.
-    trouble: str = ""  # This says why the job table could not be used.
+    trouble: str = ""  # This says why no job index was used.
     notes: tuple[str, ...] = ()
 
 
 class RunStore:
-    """Reads runs from the job table and the certified log. It builds no job index unless `index` is used."""
+    """Reads runs from the certified log, with a service's job index if there is one. Only `index` builds one."""
 
     def __init__(self, open_site: Callable[[], OpenSite], notes: NoteStore) -> None:
         self._open_site = open_site
@@ -104,7 +106,8 @@ class RunStore:
 
     def history(self, key: str, partition: int | None = None) -> JobHistory:
         """Read a job's entries from the log, starting with the partition that is expected to have them."""
-        history = JobHistory(*history_of(self._open_site(), key, self._search_order(key, partition)))
+        order = self._search_order(key, partition)
+        history = JobHistory(*history_of(self._open_site(), self._index_of_log(), key, order))
         return history._replace(entries=hide_history(history.entries)) if key in self._notes.redacted() else history
 
     def find(self, key: str, freshness: Freshness) -> FoundRun | None:
@@ -122,10 +125,10 @@ class RunStore:
     def select(self, query: RunQuery, principal: Principal) -> RunListing:
         """Return the caller's matching jobs.
 
-        Without a current index, reading the job table costs less than building one.
+        Without a current index, scanning the log costs less than building one.
         """
-        index = self._current_index(_INDEX_WAIT_S)
-        return self._from_job_table(query, principal) if index is None else self._from_index(index, query, principal)
+        index = self._current_index(_LISTING_WAIT_S)
+        return self._from_log(query, principal) if index is None else self._from_index(index, query, principal)
 
     def counted_as(self, run: StoredRun) -> str:
         """Return the key of the other job that stands for this job's run, or "". No index is built for it."""
@@ -140,6 +143,10 @@ class RunStore:
 
     def _current_index(self, limit_s: float) -> IndexReader | None:
         """Return an index that a service keeps, if it reaches the end of the site's log within this time."""
+        return None
+
+    def _index_of_log(self) -> IndexReader | None:
+        """Return an index that a service keeps of the site's log, however far it is behind."""
         return None
 
     def _search_order(self, key: str, likeliest: int | None = None) -> list[int]:
@@ -162,9 +169,8 @@ class RunStore:
         coverage = [Coverage(partition, tip.index, tip.index) for partition, tip in enumerate(tips)]
         return RunListing(found.jobs, found.total, tips, coverage, origins)
 
-    def _from_job_table(self, query: RunQuery, principal: Principal) -> RunListing:
+    def _from_log(self, query: RunQuery, principal: Principal) -> RunListing:
         latest = latest_entries(self._open_site(), principal.sees_job)
-        latest = latest._replace(trouble=principal.shown_trouble(latest.trouble))
         jobs = [job for job in find_jobs(latest.jobs, query.wanted) if job.word.outcome or not query.ended_only]
         jobs = without_series(jobs, self._notes.deleted_series(None, principal.tenants))
         if query.is_newest_first:
@@ -172,7 +178,7 @@ class RunStore:
         origins = Counter("/".join(key.split("/", 2)[:2]) for key in ([] if jobs else latest.jobs))
         tips = [start.tip for start in latest.resume.values()]
         shown = jobs[: query.limit or None]
-        return RunListing(shown, len(jobs), tips, latest.coverage, origins, latest.trouble, tuple(latest.notes))
+        return RunListing(shown, len(jobs), tips, latest.coverage, origins, _NO_INDEX, tuple(latest.notes))
 
 
 class FollowedRunStore(RunStore):
@@ -253,11 +259,14 @@ class FollowedRunStore(RunStore):
         is_current = not self._index.catching_up and await_index(self._open_site(), self._index, limit_s=limit_s)
         return self._index if is_current else None
 
+    def _index_of_log(self) -> IndexReader | None:
+        return self._index if follows_log(self._open_site(), self._index) else None
+
 
 def _entry_of(row: Row) -> CertifiedEntry | None:
     """Build the certified entry of a job index row, or return None.
 
-    Its offset is 0, because the index does not store it.
+    Its offset is 0, because the index does not say which of the job's blocks has it.
     """
     if row.chain is None:
         return None

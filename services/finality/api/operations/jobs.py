@@ -32,7 +32,7 @@ from finality.core.log.commands import CommandRecord
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.plurals import counted
 from finality.core.results.job_filter import FoundJob, IndexedJob
-from finality.core.results.job_table import latest_entry_of
+from finality.core.results.latest_entry import latest_entry_of
 from finality.features.actions.known_actions import actions_in
 from finality.features.actions.manual_rerun import rerun_command
 from finality.features.series.documents import excuse_document
@@ -124,9 +124,6 @@ def show_job(caller: Caller, backend: Backend, key: str) -> JobDetails:
         return JobDetails(job, [*notes, _NO_HISTORY])
     if any(entry["kind"] == "command" for entry in job["history"]):
         job["orders"] = _action_requests(caller, backend, key)
-    trouble = caller.principal.shown_trouble(found.history.trouble)
-    if trouble:
-        notes.append(f"read directly from the certified log; job table: {trouble}")
     return JobDetails(job, notes)
 
 
@@ -182,7 +179,7 @@ def job_document(job: FoundJob) -> ListedJob:
         outcome=entry.outcome,
         contract=entry.contract,
         delta=entry.delta,
-        ended=entry.ended or "",
+        ended=entry.ended,
         index=entry.index,
         marks=list(entry.marks),
         partition=job.partition,

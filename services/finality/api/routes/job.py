@@ -111,7 +111,7 @@ def job_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         if b'"expected":' in row.entry:  # The index has already searched the retained log for it.
             return _with_notes(backend, row, unproven_state_of(row, backend.site))
         # An earlier release took this row from the saved state, and the retained log may still have its entry.
-        partition, history, _ = backend.runs.history(job, row.partition)
+        partition, history = backend.runs.history(job, row.partition)
         entries = [one for one in history if one.decoded()["kind"] in RUN_ENTRY_KINDS]
         if not entries:
             return _with_notes(backend, row, unproven_state_of(row, backend.site))

@@ -1,7 +1,7 @@
 """Accepted blocks whose rows stay in the accelerator, so that readers need no Python object for each entry.
 
 The accelerator reads a block once. That pass checks the JSON and the order of the rows, and finds the members that the
-output topics and the job table need.
+output topics need.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class PackedBlock(NamedTuple):
 class RecentBlocks:
     """The blocks that this process has accepted last, up to about `limit` bytes. Any thread may use it.
 
-    With it, the projector, the job table and the job index read and check a block once between them.
+    With it, the projector and the job index read and check a block once between them.
 
     It keeps two generations of half the limit each, and drops the older one when the newer one is full. That needs no
     lock: a race between two threads only loses a block or its count, until the next generation starts.

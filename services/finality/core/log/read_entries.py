@@ -47,9 +47,9 @@ class _BeingSeeded(IntegrityFault):
 class CheckedBlocks:
     """A cache of the chain hashes of recently validated blocks, limited to `limit` bytes. Any thread may use it.
 
-    With it, the projector, job table and job index in one process do not each hash the same block, even if one of them
-    is too far behind for `RecentBlocks`. Validation is a pure function, and the key includes the block's digest and
-    the hash-chain position before it.
+    With it, the projector and the job index in one process do not each hash the same block, even if one of them is too
+    far behind for `RecentBlocks`. Validation is a pure function, and the key includes the block's digest and the
+    hash-chain position before it.
 
     A race between two threads can lose an update of the size counter. That only shifts the limit, until the cache is
     next found empty.

@@ -1,1 +1,1 @@
-"""Defines the data that Finality publishes: output topic records, dead letters, the job table and node reports."""
+"""Defines the data that Finality publishes: output topic records, dead letters, job summaries and node reports."""

@@ -16,7 +16,7 @@ from finality.core.errors import Rejected, UsageError
 from finality.core.event import MAX_SERIES
 from finality.core.job_key import MAX_KEY_BYTES, is_job_key, job_key
 from finality.core.jobs.outcome import OUTCOMES
-from finality.core.results.job_table import LatestEntry
+from finality.core.results.latest_entry import LatestEntry
 
 OPEN = "OPEN"  # the filter value for jobs without an outcome
 

@@ -1,4 +1,4 @@
-"""Derives rows of the job table from a fold's state. It does no I/O.
+"""Derives the summaries of jobs from a fold's state. It does no I/O.
 
 Even after retention has deleted the start of the log, the state gives the status of every open job and of every
 finished job that is not yet evicted. A job's latest entry is a function of its evidence, which the state keeps. Only
@@ -19,7 +19,7 @@ from finality.core.jobs.entries import AttemptEntry
 from finality.core.jobs.job import Job
 from finality.core.jobs.state import State
 from finality.core.jobs.unmet_requirements import lack_of
-from finality.core.results.job_table import MAX_ROW_MESSAGE, LatestEntry, brief_attempts
+from finality.core.results.latest_entry import MAX_ROW_MESSAGE, LatestEntry, brief_attempts
 
 
 def entries_of_state(state: State, index: int) -> Iterator[tuple[str, LatestEntry]]:

@@ -105,8 +105,6 @@ def _without_explained(findings: list[MonitorProblem]) -> list[MonitorProblem]:
     if "SITE_NOT_BACKED" in names:  # The validator then stands by, and the API may have no site to store reports at.
         findings = [row for row in findings if (row.name, row.subject) not in _NEED_BACKING]
     explained = {"copier"} if "SITE_SILENT" in names else set()
-    if any((row.name, row.cause) == ("STALLED", "REDIS") for row in findings):
-        explained.add("projector")  # Its job table waits for the same Redis as the voters.
     if "KAFKA_UNREACHABLE" in names:
         explained |= {row.subject for row in findings}
     return [row for row in findings if row.name != "COMPONENT_STALLED" or row.subject not in explained]

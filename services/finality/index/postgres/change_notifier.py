@@ -10,10 +10,11 @@ import time
 from collections.abc import Collection, Mapping
 
 from finality.core.errors import IntegrityFault
-from finality.core.results.job_table import decode_checkpoint
+from finality.core.results.checkpoint import decode_checkpoint
 from finality.core.results.success_rate import Achieved
 from finality.index.changes_from_entries import Change, Ended, Mark
 from finality.index.database import Database, IndexPending, IndexUnusable
+from finality.index.entry_blocks import Blocks
 from finality.index.follow_log import LogFollower, NotYet, Other, Tell, log_identity, read_from
 from finality.index.postgres.schema import follows
 from finality.index.rows import rows_by_key
@@ -62,7 +63,9 @@ class _Written:
         self._advanced = self._checked = time.monotonic()
         self.rows = 0
 
-    def write(self, changes: list[Change], marks: Mapping[int, Mark], ended: Mapping[Ended, Achieved], /) -> None:
+    def write(
+        self, changes: list[Change], marks: Mapping[int, Mark], ended: Mapping[Ended, Achieved], /, *, blocks: Blocks
+    ) -> None:
         """Complete the changes as the writer did, and remove those that a later entry has already replaced."""
         if not marks:
             self._advanced = time.monotonic()

@@ -13,7 +13,7 @@ from functools import partial
 
 from finality.core.errors import DependencyError, IntegrityFault, Retry
 from finality.core.metrics import MetricSample
-from finality.core.results.job_table import Checkpoint, encode_checkpoint
+from finality.core.results.checkpoint import Checkpoint, encode_checkpoint
 from finality.index.catch_up_status import Backlog
 from finality.index.contract_version_cache import SplitLabels
 from finality.index.database import Database, IndexUnusable, sql_list

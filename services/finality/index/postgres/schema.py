@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from finality.index.database import Database, IndexUnusable
+from finality.index.entry_blocks import add_blocks_column, has_blocks_column
 from finality.index.postgres.connection import SEARCHED, TAGS, Connection
 from finality.index.tables import FORM, READABLE_FORMS
 from finality.index.verdict_table import add_verdict_table, has_verdict_table
@@ -61,7 +62,7 @@ _INDEXES = (
 
 def follows(base: Database, history: str) -> bool:
     """Whether all tables exist in a form that this release reads, and follow this log."""
-    return _has_log(base, history) and has_verdict_table(base)
+    return _has_log(base, history) and has_verdict_table(base) and has_blocks_column(base)
 
 
 def _has_log(base: Database, history: str) -> bool:
@@ -79,6 +80,8 @@ def prepare_schema(base: Connection, history: str) -> None:
         if not has_verdict_table(base):
             base.execute("drop table if exists verdicts")  # An earlier release has replaced the other tables.
             add_verdict_table(base, _MEMBER)
+        if not has_blocks_column(base):
+            add_blocks_column(base)
 
 
 def _create_tables(base: Connection, history: str) -> None:

@@ -4,7 +4,7 @@ Process tests cover the faults that a developer thought of, and random seeds fin
 time and processes, and `models/` provides Kafka, Redis and the network. `faults.py` injects faults, `simulated_site.py`
 builds the services, `check_invariants.py` checks the invariants, and `run.py` runs one seed from start to result.
 
-Every service runs except the learner: ingest, reconcilers, projectors with the job table, copiers and standby replicas.
+Every service runs except the learner: ingest, reconcilers, projectors, copiers and standby replicas.
 In some runs the voters sign their votes, and in some, finished jobs are forgotten quickly. A passing seed proves
 nothing about the following, which the models leave out:
 

@@ -5,20 +5,18 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from finality.core.log.accept_input import Home
-from finality.lab.simulation.models.job_rows import ModelRows
 from finality.lab.simulation.models.kafka import ModelCluster
 from finality.lab.simulation.models.transactions import Coordinator
 from finality.lab.simulation.models.votes import ModelStore
 
 
 class Place(NamedTuple):
-    """The storage of one site in one topic generation: its Kafka topics, its vote store and its job table."""
+    """The storage of one site in one topic generation: its Kafka topics and its vote store."""
 
     home: Home
     cluster: ModelCluster
     store: ModelStore
     coordinator: Coordinator
-    rows: ModelRows
 
 
 class Takeover(NamedTuple):
@@ -36,5 +34,5 @@ class Takeover(NamedTuple):
 
 
 def new_place(home: Home, cluster: ModelCluster) -> Place:
-    """Return a site's storage with an empty vote store and an empty job table."""
-    return Place(home, cluster, ModelStore(cluster.world), Coordinator(cluster), ModelRows())
+    """Return a site's storage with an empty vote store."""
+    return Place(home, cluster, ModelStore(cluster.world), Coordinator(cluster))

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import closing
-from functools import partial
+from functools import cache, partial
 from typing import Any
 
 from finality.core.errors import DependencyError, FinalityError, IntegrityFault, UsageError
 from finality.core.hashing import stream_id
 from finality.core.log.control_topic import ControlLog, Numbered
-from finality.core.log.read_entries import CertifiedEntry
 from finality.core.records import Record
+from finality.core.results.latest_entry import latest_entry_of
 from finality.kafka.client.concurrent_calls import map_concurrently
 from finality.kafka.client.errors import TopicAbsent
 from finality.kafka.client.read_to_end import describe, read_to_end
@@ -21,7 +21,7 @@ from finality.kafka.unread_sources import UnreadSource, unread_sources
 from finality.settings import Context
 from finality.site.fork.partition_reader import KafkaPartition
 from finality.site.fork.report import Histories, Keep, Progress, Takeover, opening_of, report_of, takeover_of
-from finality.site.jobs import history_of
+from finality.site.jobs import entries_left
 from finality.site.open_site import KnownSites, OpenSite
 
 
@@ -63,9 +63,7 @@ def fork_of(
         commands = ()
         trouble = "its topics from that time no longer exist, so such records are lost unless producers send them again"
 
-    def now_of(partition: int, job: str) -> str:
-        _, entries, _ = history_of(new, job, [partition])
-        return _outcome_of(entries)
+    outcomes_in = cache(partial(_latest_outcomes, new))
 
     def unread() -> list[UnreadSource]:
         assert old is not None
@@ -75,7 +73,7 @@ def fork_of(
         site.genesis_value,
         partial(_partition_of, new),
         partial(_partition_of, old) if old is not None else None,
-        now_of,
+        lambda partition, job: outcomes_in(partition).get(job, ""),
         unread,
         epoch_record(site, takeover),
         commands,
@@ -159,7 +157,10 @@ def newest_control(context: Context, sites: KnownSites | None = None) -> tuple[O
     return max(found, key=lambda answer: answer[1].authority)
 
 
-def _outcome_of(entries: list[CertifiedEntry]) -> str:
-    """The last outcome in the entries about a job."""
-    words = [str(document["outcome"]) for document in (row.decoded() for row in entries) if "outcome" in document]
-    return words[-1] if words else ""
+def _latest_outcomes(site: OpenSite, partition: int) -> dict[str, str]:
+    """Return the last outcome of each job in a partition. Few reports need this, because it scans the log."""
+    latest: dict[str, tuple[int, str]] = {}
+    for job, entry in map(latest_entry_of, entries_left(site, partition)):
+        if entry is not None and entry.outcome:
+            latest[job] = max(latest.get(job, (0, "")), (entry.index, entry.outcome))
+    return {job: outcome for job, (_, outcome) in latest.items()}

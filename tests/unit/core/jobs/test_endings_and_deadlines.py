@@ -114,7 +114,7 @@ def test_deadline_from_slot_expires_a_job_unless_it_ended_in_time() -> None:
     assert part.event("SUCCEEDED", at=20, end=14)[-1]["outcome"] == "SATISFIED"
 
 
-def test_job_table_entry_matches_the_log_entry() -> None:
+def test_the_summary_from_the_state_matches_the_log_entry() -> None:
     part = Partition(LATE)
     part.event("RUNNING", at=1)
     part.tick()

@@ -7,7 +7,7 @@ import pytest
 from finality.core.errors import UsageError
 from finality.core.job_key import job_key
 from finality.core.results.job_filter import JobFilter, find_jobs
-from finality.core.results.job_table import LatestEntry
+from finality.core.results.latest_entry import LatestEntry
 
 HOUR = 3_600 * 10**9
 JOBS = {

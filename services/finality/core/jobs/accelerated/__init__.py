@@ -10,7 +10,7 @@
 # jobs, and runs that exceed their deadline, start another attempt under one, or are cancelled in a slot or less than
 # `settle` after their last open report.
 #
-# Projector: the accelerator builds the output records of deltas and outcomes, and the rows of the job table. Python
-# takes all other entries, and every block that has a command.
+# Projector: the accelerator builds the output records of deltas and outcomes. Python takes all other entries, and
+# every block that has a command.
 #
 # All readers use the accelerator for hash chains, state digests and the loading of a checkpoint.

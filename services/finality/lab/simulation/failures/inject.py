@@ -33,7 +33,6 @@ def heal(site: SimulatedSite) -> None:
     """
     for place in site.places:
         place.store.forget()
-        place.rows.forget()
         place.store.behave()
     site.cluster.behave()
     site.world.traps.clear()
@@ -135,7 +134,7 @@ def _strike_all(site: SimulatedSite, fault: Fault, span: int) -> None:
     """Inject a fault that has no single target. It is undone at the end of its span, or by `heal`."""
     world = site.world
     cluster = site.cluster
-    memories = [held for place in site.places for held in (place.store, place.rows)]
+    memories = [place.store for place in site.places]
     if fault.kind == "disk-slow":
         _slow_down(site, 50.0)
         world.after(span, lambda: _slow_down(site, 1.0))

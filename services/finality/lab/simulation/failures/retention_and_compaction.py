@@ -15,7 +15,8 @@ from finality.core.records import COPY, decode_copy
 from finality.core.results.output_record import index_of
 from finality.lab.simulation.reread_sources import not_replicated
 from finality.lab.simulation.scheduler import MS
-from finality.lab.simulation.simulated_site import Projection, SimulatedSite
+from finality.lab.simulation.simulated_site import SimulatedSite
+from finality.workers.projector import Projector
 
 
 def compact(site: SimulatedSite) -> None:
@@ -77,7 +78,7 @@ def _projected(site: SimulatedSite, partition: int) -> int:
     That is the input of the first entry that is after the last dead letter, or that some projector has not reached. An
     input position is never greater than its offset, so it is a safe bound.
     """
-    if not all(loop.plain.drained() for _, loop in site.living() if isinstance(loop, Projection)):
+    if not all(loop.drained() for _, loop in site.living() if isinstance(loop, Projector)):
         return 0
     letters, log = (site.cluster.topics[topic][partition] for topic in ("dead-letters", "log"))
     tail = (index_of(letters.records[-1].headers) or 0) if letters.records else 0

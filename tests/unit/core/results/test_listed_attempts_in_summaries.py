@@ -1,23 +1,19 @@
-"""A row of the job table lists a run's attempts, whether it comes from an entry or from the fold's state."""
+"""The summary of a job lists a run's attempts, whether it comes from an entry or from the fold's state."""
 
 from __future__ import annotations
 
 from random import Random
 
-import msgspec
 import pytest
 
 from finality.core.hashing import encode
 from finality.core.log.read_entries import CertifiedEntry
-from finality.core.results.job_table import LatestEntry, latest_entry_of, read_row, row_of
+from finality.core.results.latest_entry import latest_entry_of
 from finality.core.results.rows_from_state import entries_of_state
 from finality.site.jobs import details_of
 from support.histories.attempted_runs import random_contract, random_reports
 from support.histories.long_partition import HOUR, START
 from support.histories.small_partition import JOB, Partition
-
-_FIELDS_IN_1_1 = [(name, object) for name in LatestEntry.__struct_fields__[:11]]
-RowIn11 = msgspec.defstruct("RowIn11", _FIELDS_IN_1_1, array_like=True)
 
 
 def last_entry(part):
@@ -28,23 +24,14 @@ def row(part):
     return latest_entry_of(CertifiedEntry(1, 1, 0, encode(last_entry(part)), b"", b"", 0, 1, 1, ()))[1]
 
 
-def test_a_run_with_one_attempt_has_the_row_of_earlier_releases():
-    part = Partition()
-    part.event("SUCCEEDED", start=1, at=2)
-    assert row_of(JOB, row(part)).word == b'[1,"SUCCEEDED","SATISFIED","default",{},[],"2","","","",""]'
-
-
 def test_a_row_lists_the_attempts_without_their_texts():
     part = Partition()
     for number in range(1, 31):
         part.event("FAILED", attempt=number, start=START + 10 * number, at=START + 10 * number + 5, message="x" * 900)
-    stored = row_of(JOB, row(part)).word
-    attempts = read_row(b"0" + stored)[1].attempt_history
+    attempts = row(part).attempt_history
     assert [one.number for one in attempts] == list(range(21, 31))
     assert [one.number for one in attempts if one.decides] == [30]
     assert {(one.result, one.message, one.unmet) for one in attempts} == {("VIOLATED", "", None)}
-    assert len(stored) < 2_000
-    assert msgspec.json.decode(stored, type=RowIn11).outcome == "VIOLATED"
 
 
 @pytest.mark.parametrize("seed", range(200))
