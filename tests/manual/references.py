@@ -16,7 +16,8 @@ from typing import Any
 import typer.main
 import yaml
 
-from finality.cli.main import PANELS, command_line
+from finality.cli.command_table import COMMANDS, PANELS
+from finality.cli.main import command_line
 from finality.core.metrics import METRIC_DEFINITIONS, MetricDefinition
 from manual.generated.chart_values import CHART_PAGE, chart_page
 from manual.generated.markdown import escaped, page, paragraphs, table, wrapped
@@ -95,10 +96,7 @@ def _children(command: Any) -> list[tuple[str, Any]]:
 
 
 def _overview(root: Any, shared: Sequence[Row]) -> str:
-    rows = {}
-    for name, command in _children(root):
-        summary = re.split(r"(?<=\.) (?=[A-Z])", paragraphs(command.help)[0])[0]
-        rows[name] = (f"[{name}]({name}.md)", escaped(summary))
+    rows = {name: (f"[{name}]({name}.md)", escaped(command.summary)) for name, command in COMMANDS.items()}
     return page(
         "# Command reference",
         wrapped(_CLI_INTRODUCTION),

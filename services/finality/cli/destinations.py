@@ -11,7 +11,6 @@ from finality.cli.audience import check_audience
 from finality.cli.output import AsJson, plain, show_json, show_table
 from finality.cli.target import Target, with_target
 from finality.core.errors import Failed, UsageError
-from finality.features.alerts.try_receivers import Tried
 from finality.features.series.documents import SeriesSettings
 
 Notify = Annotated[
@@ -62,6 +61,8 @@ def try_destination(target: Target, tenant: str, destination: str, as_json: bool
     """Send a test message and print the result. Raises `Failed` if it was not accepted."""
     test = target.run(operations.try_destination, tenant, destination)
     if as_json:
+        from finality.features.alerts.try_receivers import Tried  # It loads every kind of receiver.
+
         show_json({"answers": [Tried(test.destination, "opened", test.accepted, test.answer)._asdict()]})
     else:
         show_table(("destination", "result"), [(test.destination, test.answer)])

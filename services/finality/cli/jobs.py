@@ -17,7 +17,6 @@ from msgspec.structs import replace
 from finality.api.declarations import jobs as operations
 from finality.api.declarations.jobs import JobSelection, ListedJob, checked_key
 from finality.cli.excuses import excuse
-from finality.cli.explain import explain
 from finality.cli.job_attempts import show_amendments, show_attempts
 from finality.cli.job_logs import logs
 from finality.cli.open_jobs import close as close_jobs
@@ -305,6 +304,5 @@ def _show_command(done: operations.JobCommand, wait: float, json: bool) -> None:
 app.command()(logs)
 app.command()(excuse)
 app.command()(redact)
-app.command("explain")(explain)
 app.command("close")(close_jobs)
 app.command("limit")(limit_jobs)

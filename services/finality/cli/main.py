@@ -10,76 +10,22 @@ import codecs
 import gc
 import os
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from importlib import import_module
 from io import TextIOWrapper
 from typing import TYPE_CHECKING
 
+from finality.cli.command_table import COMMANDS, show_help
 from finality.core.errors import FinalityError
 
 if TYPE_CHECKING:
     import typer
 
-
-# The panels of the help, in order. Each command has its module in this package and its attribute in that module.
-PANELS: Mapping[str, Mapping[str, tuple[str, str]]] = {
-    "Get started": {
-        "demo": ("demo", "demo"),
-        "serve": ("serve", "serve"),
-        "exec": ("exec", "exec_command"),
-    },
-    "Sources": {
-        "sources": ("sources", "app"),
-        "replay": ("replay", "replay"),
-        "dead-letters": ("dead_letters", "app"),
-        "interfaces": ("interfaces", "app"),
-        "kubernetes": ("kubernetes", "app"),
-    },
-    "Contracts": {
-        "contracts": ("contracts", "app"),
-        "diff": ("folders", "diff"),
-        "apply": ("folders", "apply"),
-        "rollouts": ("rollouts", "app"),
-    },
-    "Monitor": {
-        "jobs": ("jobs", "app"),
-        "series": ("series", "app"),
-        "alerts": ("alerts", "app"),
-        "actions": ("actions", "app"),
-        "causes": ("causes", "causes"),
-        "report": ("report", "report"),
-        "summaries": ("summaries", "app"),
-    },
-    "Capacity": {
-        "agent": ("agent", "agent"),
-        "fleets": ("fleets", "app"),
-        "decisions": ("decisions", "app"),
-    },
-    "Operate": {
-        "setup": ("setup", "app"),
-        "config": ("config", "app"),
-        "run": ("run", "run"),
-        "api": ("api", "app"),
-        "audit": ("audit", "audit"),
-    },
-    "Recover": {
-        "backup": ("backup", "backup"),
-        "restore": ("backup", "restore"),
-        "site": ("site", "app"),
-        "drills": ("drills", "app"),
-        "verify": ("verify", "verify"),
-        "archive": ("archive", "app"),
-    },
-    "Develop": {
-        "stack": ("stack", "app"),
-        "simulate": ("simulate", "simulate"),
-    },
-}
-COMMANDS: Mapping[str, tuple[str, str]] = {name: place for panel in PANELS.values() for name, place in panel.items()}
-
 # These commands do not load their whole group. The status works through the API, without the clients of Kafka and
-# Redis, and a failover's start-up counts towards the recovery time.
+# Redis, and a failover's start-up counts towards the recovery time. People list and show jobs all day.
 _OWN_MODULES = {
+    ("jobs", "list"): "jobs",
+    ("jobs", "show"): "jobs",
     ("site", "status"): "site_status",
     ("site", "failover"): "site_takeover",
     ("site", "takeover"): "site_takeover",
@@ -94,31 +40,31 @@ def command_line(only: str = "", subcommand: str = "") -> typer.Typer:
 
     from finality.cli.root import root
 
-    app = root(COMMANDS)
-    for name, (module, attribute) in COMMANDS.items():
+    app = root()
+    for name, (module, attribute, _) in COMMANDS.items():
         if only in COMMANDS and name != only:
             continue
         module = _OWN_MODULES.get((only, subcommand), module)
         found = getattr(import_module(f"finality.cli.{module}"), attribute)
-        panel = next(title for title, names in PANELS.items() if name in names)
         if isinstance(found, typer.Typer):
-            app.add_typer(found, name=name, rich_help_panel=panel)
+            app.add_typer(found, name=name)
         elif name == "exec":  # Options after the user's command belong to that command.
-            app.command(name, rich_help_panel=panel, context_settings={"allow_interspersed_args": False})(found)
+            app.command(name, context_settings={"allow_interspersed_args": False})(found)
         else:
-            app.command(name, rich_help_panel=panel)(found)
+            app.command(name)(found)
     return app
 
 
 def run() -> None:
     """Run the `finality` script, and exit with a code from the module's docstring, or with 130 after Ctrl-C."""
     _exec_directly(sys.argv[1:])
-    import typer
-
-    code = 1
     codecs.register_error(_escaped.__name__, _escaped)
     if isinstance(sys.stdout, TextIOWrapper):
         sys.stdout.reconfigure(errors=_escaped.__name__)
+    _answer_directly(sys.argv[1:])
+    import typer
+
+    code = 1
     try:
         code = _loaded(*_command_words(sys.argv[1:]))(standalone_mode=False, prog_name="finality") or 0
         sys.stdout.flush()
@@ -133,8 +79,8 @@ def run() -> None:
     # Shell completion exits this way. So does a broken pipe within a command, whose code would be 1.
     except SystemExit as end:
         code = 0 if isinstance(end.__context__, BrokenPipeError) else _code_of(end)
-    except BrokenPipeError:  # The reader, such as `head`, has closed the pipe.
-        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+    except BrokenPipeError:
+        _discard_output()
         code = 0
     except Exception as error:
         code = _say(
@@ -184,6 +130,27 @@ def _exec_directly(words: Sequence[str]) -> None:
             sys.exit(_say(str(error), error.exit_code))
         except KeyboardInterrupt:  # before the command has started
             sys.exit(130)
+
+
+def _answer_directly(words: list[str]) -> None:
+    """Print the help or the version and exit, if that is all that the user has asked for."""
+    if words not in (["--help"], ["-h"], ["--version"]):
+        return
+    try:
+        if words == ["--version"]:
+            from finality.cli.version import show_version
+
+            show_version()
+        else:
+            show_help()
+    except BrokenPipeError, SystemExit:  # Rich exits with 1 if the reader has closed the pipe.
+        _discard_output()
+    sys.exit(0)
+
+
+def _discard_output() -> None:
+    """Keep the last flush from failing, after a reader such as `head` has closed the pipe."""
+    os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
 
 def _loaded(only: str, subcommand: str) -> typer.Typer:

@@ -3,36 +3,29 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Collection
 from typing import Annotated, Any
 
 import typer
 from typer.core import TyperGroup, TyperOption
 
-from finality import __version__
+from finality.cli.command_table import COMMANDS, EXAMPLE, OPTIONS, PURPOSE, show_help
 
 
 def _version(value: bool) -> None:
     if value:
-        from finality.accelerator import ACCELERATOR
+        from finality.cli.version import show_version
 
-        typer.echo(f"finality {__version__}")
-        typer.echo(f"accelerator: {ACCELERATOR.status}", err=True)
+        show_version()
         raise typer.Exit
 
 
 def _globals(
     context: typer.Context,
-    config: Annotated[
-        str | None,
-        typer.Option(
-            help="Configuration file. Default: FINALITY_CONFIG, then that of the site running in this folder."
-        ),
-    ] = None,
-    debug: Annotated[bool, typer.Option("--debug", help="Show a stack trace for errors.")] = False,
-    no_color: Annotated[bool, typer.Option("--no-color", help="Disable colours, like NO_COLOR=1.")] = False,
+    config: Annotated[str | None, typer.Option(help=OPTIONS["--config"])] = None,
+    debug: Annotated[bool, typer.Option("--debug", help=OPTIONS["--debug"])] = False,
+    no_color: Annotated[bool, typer.Option("--no-color", help=OPTIONS["--no-color"])] = False,
     version: Annotated[
-        bool, typer.Option("--version", callback=_version, is_eager=True, help="Show the version.")
+        bool, typer.Option("--version", callback=_version, is_eager=True, help=OPTIONS["--version"])
     ] = False,
 ) -> None:
     context.obj = {"config": config, "debug": debug}
@@ -51,36 +44,34 @@ def _hide_switch_types(command: Any, context: Any) -> None:
         _hide_switch_types(child, context)
 
 
-def root(order: Collection[str]) -> typer.Typer:
-    """Return the Typer application without any commands.
+class _Root(TyperGroup):
+    """Adjusts the help of the whole command tree."""
 
-    Its help lists the commands that are added later in `order`.
-    """
+    def list_commands(self, ctx: Any) -> list[str]:
+        """Return the command names in the order of the help. Typer would list single commands before groups."""
+        return [name for name in COMMANDS if name in self.commands]
 
-    class _Root(TyperGroup):
-        """Adjusts the help of the whole command tree."""
+    def format_help(self, ctx: Any, formatter: Any) -> None:
+        """Print the same page as `finality --help`."""
+        show_help()
 
-        def list_commands(self, ctx: Any) -> list[str]:
-            """Return the command names in the configured order. Typer would list single commands before groups."""
-            return [name for name in order if name in self.commands]
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+        """Fix the help of switches, then parse the arguments.
 
-        def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
-            """Fix the help of switches, then parse the arguments.
+        Typer creates each `--help` option only once there is a context.
+        """
+        _hide_switch_types(self, ctx)
+        return super().parse_args(ctx, args)
 
-            Typer creates each `--help` option only once there is a context.
-            """
-            _hide_switch_types(self, ctx)
-            return super().parse_args(ctx, args)
 
+def root() -> typer.Typer:
+    """Return the Typer application without any commands."""
     app = typer.Typer(
         name="finality",
         cls=_Root,
         no_args_is_help=True,
         pretty_exceptions_enable=False,
-        help=(
-            "Track how every job ended, check it against its contract, and prove the result.\n\nExample: finality "
-            "sources check events.ndjson"
-        ),
+        help=f"{PURPOSE}\n\n{EXAMPLE}",
         context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100},
     )
     app.callback()(_globals)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import os
 from collections.abc import Callable
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -22,7 +22,7 @@ from finality.core.errors import FinalityError, UsageError
 from finality.features.scripts.api_endpoint import urls_in
 from finality.formats.text_files import read_text_file
 from finality.settings import CONFIG_VARIABLE, CURRENT
-from finality.settings.local_server import owner_token_for
+from finality.settings.local_server import owner_token_for, running_server
 
 if TYPE_CHECKING:
     from finality.api.declarations.operation import Operation
@@ -32,6 +32,10 @@ if TYPE_CHECKING:
 _Command = Callable[..., None]
 _API_HELP = "URL of the API to use instead of Kafka. Default: FINALITY_URL, if no site is configured."
 _TOKEN_HELP = "File that contains the API token. Default: the token in FINALITY_TOKEN."
+# The API of a local site gives the same answer to these, at half the cost of loading the clients and reading Kafka.
+_DAILY_QUERIES = frozenset(
+    {"list_jobs_by_key", "show_job", "show_output", "show_series", "list_contracts", "show_contract", "list_job_alerts"}
+)
 _OPTIONS: dict[str, tuple[Any, Any]] = {
     "site": (Annotated[str, typer.Option(help="Site to use. Default: the active site.")], ""),
     "api": (Annotated[str, typer.Option(help=_API_HELP)], ""),
@@ -72,7 +76,11 @@ class Target:
     @property
     def has_site(self) -> bool:
         """Whether a site is configured, or a local one is running in this folder."""
-        return bool((self.ctx.obj or {}).get("config") or os.environ.get(CONFIG_VARIABLE) or CURRENT.exists())
+        return self._has_named_site or CURRENT.exists()
+
+    @property
+    def _has_named_site(self) -> bool:
+        return bool((self.ctx.obj or {}).get("config") or os.environ.get(CONFIG_VARIABLE))
 
     @property
     def has_options(self) -> bool:
@@ -114,17 +122,35 @@ class Target:
         self, operation: Operation[P, R] | RoutedOperation[P, R], /, *args: P.args, **kwargs: P.kwargs
     ) -> R:
         """Run an operation through the API or in this process. The result and the errors are the same."""
-        if self.client is None:
-            try:
-                result: R = resolve_name(operation.implementation)(self.caller, self.backend, *args, **kwargs)
-                return result
-            finally:
-                self.backend.notes.flush()
+        if self.client is not None:
+            return self._send(self.client, operation, *args, **kwargs)
+        if operation.implementation.rpartition(":")[2] in _DAILY_QUERIES and (api := self._folder_api()):
+            with suppress(Refused, Unavailable):  # Kafka then gives the answer, or the error in the usual words.
+                return self._send(api, operation, *args, **kwargs)
+        try:
+            result: R = resolve_name(operation.implementation)(self.caller, self.backend, *args, **kwargs)
+            return result
+        finally:
+            self.backend.notes.flush()
+
+    def _send[**P, R](
+        self, client: Finality, operation: Operation[P, R] | RoutedOperation[P, R], /, *args: P.args, **kwargs: P.kwargs
+    ) -> R:
         if isinstance(operation, RoutedOperation):
-            return operation.send(self.client, *args, **kwargs)
+            return operation.send(client, *args, **kwargs)
         fields = msgspec.to_builtins(operation.request_type(*args, **kwargs))
         kind: type[R] = operation.result_type
-        return self.client.call(operation.path, fields, kind, site=self.site, read_only=operation.role == "reader")
+        return client.call(operation.path, fields, kind, site=self.site, read_only=operation.role == "reader")
+
+    def _folder_api(self) -> Finality | None:
+        """Return a client of the local site in this folder, unless the user has named a configuration or a site.
+
+        It sends no token of the user's, which could limit the answer to some tenants.
+        """
+        server = None if self._has_named_site or self.has_options else running_server()
+        if server is None or not server.url or server.problem or server.reload_error:
+            return None
+        return Finality(server.url, token=server.owner_token, patience=0, on_stale=self._warn_of_stale_data)
 
     def _warn_of_stale_data(self, age_s: int) -> None:
         """Print a warning for the first stale response of a command, and record the greatest age."""

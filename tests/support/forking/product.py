@@ -64,7 +64,7 @@ def start(
 
 def _modules_for(words: Sequence[str]) -> list[str]:
     """The modules to import before the fork. The server loads the HTTP libraries only when a service needs them."""
-    from finality.cli.main import COMMANDS
+    from finality.cli.command_table import COMMANDS
 
     modules = [
         "finality.cli.main",

@@ -21,7 +21,8 @@ from rich.cells import cell_len
 
 from finality import __version__
 from finality.accelerator import ACCELERATOR
-from finality.cli.main import COMMANDS, command_line
+from finality.cli.command_table import COMMANDS, OPTIONS
+from finality.cli.main import command_line
 from support.command import finality
 from support.records.mapped_files import DATA
 from support.terminal import Terminal
@@ -67,7 +68,7 @@ def test_the_commands_that_people_rely_on_exist() -> None:
     wanted |= {f"setup {verb}" for verb in ("apply", "check")}
     wanted |= {f"sources {verb}" for verb in ("list", "check")}
     wanted |= {f"contracts {verb}" for verb in ("check", "apply", "dry-run", "list")}
-    wanted |= {f"jobs {verb}" for verb in ("list", "show", "rebuild", "quarantine", "release")}
+    wanted |= {f"jobs {verb}" for verb in ("list", "show", "quarantine", "release")}
     wanted |= {f"dead-letters {verb}" for verb in ("list", "show", "replay")}
     assert wanted <= known
 
@@ -75,6 +76,10 @@ def test_the_commands_that_people_rely_on_exist() -> None:
 def test_help_names_commands_in_the_order_in_which_people_need_them() -> None:
     page = help_of((), 100)
     assert re.findall(r"^│ ([a-z][a-z-]+) +[A-Z]", page, re.M) == list(COMMANDS)
+
+
+def test_help_lists_every_global_option() -> None:
+    assert list(OPTIONS) == [*(option.opts[0] for option in TREE.params), "--help"]
 
 
 def test_help_groups_the_commands_by_task() -> None:

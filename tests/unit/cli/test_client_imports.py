@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from finality.cli.main import COMMANDS
+from finality.cli.command_table import COMMANDS
 from serve.command_cases import QUERIES, SEQUENCE, cases_in
 
 PROGRAM = """
@@ -33,3 +33,19 @@ def test_a_failover_starts_without_the_sources_the_verifier_and_the_api_client()
     loaded = subprocess.check_output([sys.executable, "-c", program], text=True).split()
     assert "finality.site.takeover.run" in loaded
     assert {"finality.sources", "finality.verify", "finality.client"}.isdisjoint(loaded)
+
+
+@pytest.mark.parametrize(
+    ("words", "unused"),
+    [
+        ("--version", {"typer", "rich", "msgspec"}),
+        ("--help", {"typer", "msgspec"}),
+        ("jobs list --help", {"finality.sources.registry", "finality.verify", "finality.index.write_index"}),
+        ("series show --help", {"finality.sources.registry", "finality.plugins"}),
+    ],
+)
+def test_a_daily_command_loads_only_what_it_uses(words, unused):
+    program = "import atexit, sys, finality.cli.main as m; atexit.register(lambda: print(*sys.modules)); m.run()"
+    loaded = subprocess.check_output([sys.executable, "-c", program, *words.split()], text=True).splitlines()[-1]
+    assert "finality.cli.main" in loaded
+    assert unused.isdisjoint(loaded.split())

@@ -10,6 +10,7 @@ from typer.testing import CliRunner
 from finality.cli.main import command_line
 from finality.core.errors import FinalityError
 from finality.settings import CURRENT
+from finality.settings.local_server import recording
 from support.api.served_api import FixedResponseServer
 
 CONTRACT = """
@@ -50,6 +51,27 @@ def test_url_variable_applies_only_without_a_site_and_api_option_always(tmp_path
         (tmp_path / "token").write_text("two\n")
         assert run(f"alerts list --api {api.url} --token-file token", **variables)[0] == 0
     assert [headers["authorization"] for _, headers, _ in api.requests] == ["Bearer one", "Bearer two"]
+
+
+@pytest.mark.parametrize(
+    ("status", "line", "is_asked", "uses_kafka"),
+    [
+        (200, "alerts list", True, False),
+        (401, "alerts list", True, True),
+        (503, "alerts list", True, True),
+        (200, "contracts list --site primary", False, True),
+        (200, "site status", False, True),
+        (200, "contracts remove nightly", False, True),
+    ],
+)
+def test_a_daily_query_asks_the_site_in_its_folder_and_falls_back_to_kafka(status, line, is_asked, uses_kafka):
+    CURRENT.parent.mkdir(parents=True)
+    CURRENT.write_text("not TOML")
+    with FixedResponseServer(status, b"[]") as api, recording() as record:
+        record.update(url=api.url)
+        assert ("current.toml" in run(line, FINALITY_TOKEN="of-one-tenant")[1]) == uses_kafka
+    assert bool(api.requests) == is_asked
+    assert not [headers for _, headers, _ in api.requests if "authorization" in headers]
 
 
 @pytest.mark.parametrize(
