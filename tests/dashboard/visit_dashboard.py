@@ -16,6 +16,7 @@ import visit_dead_ends
 import visit_every_page
 import visit_figures
 import visit_forms
+import visit_sites
 from dashboard_visitor import LOADED, PAGES, RANKING, SECONDS, SERIES, Principal
 from open_pages import SCREENS
 from playwright.sync_api import Browser, expect, sync_playwright
@@ -45,7 +46,6 @@ from visit_promises import promises, rollout
 from visit_real_api import crowd, on_call, whole
 from visit_recovery import destinations, missed_values, recovery
 from visit_retry import retry_by_hand
-from visit_sites import after_failover
 from visit_story import agreement, story
 from visit_team import settings, team_day, team_series
 from visit_timeline import timeline
@@ -368,7 +368,7 @@ VISITS: dict[str, Callable[[Browser, str], list[str]]] = {
         retry_by_hand,
         *(agreement, story, wording),
         run_output,
-        after_failover,
+        *visit_sites.VISITS,
         *visit_conflicts.VISITS,
         *visit_dead_ends.VISITS,
         *visit_forms.VISITS,
