@@ -211,7 +211,7 @@ class _Peers:
         self._end(SAME, self._same)
 
     def _end(self, name: str, peer: StreamsPeer) -> None:
-        spent, since_start = peer.end()
+        spent, since_start, _ = peer.end()
         self._rounds.add(name, spent)
         self._rounds.starting.setdefault(name, since_start * 1e6 / (self._rounds.events * peer.rounds))
 

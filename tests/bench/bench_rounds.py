@@ -17,6 +17,7 @@ LINE = (INGEST, RECONCILER, TOPICS)
 BARE = "bare loop"
 MINIMAL = "Kafka Streams, last phase only"
 SAME = "Kafka Streams, same work"
+WHOLE = "Kafka Streams, whole pipeline"
 
 
 def floor_of(stage: str) -> str:

@@ -17,8 +17,9 @@ import org.apache.kafka.streams.processor.api.ProcessorSupplier;
 /**
  * Runs one of the applications in this folder again and again, so that its code is compiled when it counts. For each
  * line "INPUT OUTPUT EVENTS" it reads a topic from its beginning as a new application with empty stores, and says
- * "spent CPU WALL SINCE-START": nanoseconds from the moment at which it was ready until all was written and committed,
- * and the CPU time until then since the JVM began. CPU time is that of this whole process.
+ * "spent CPU WALL SINCE-START COMPILING": nanoseconds from the moment at which it was ready until all was written and
+ * committed, the CPU time until then since the JVM began, and the compiler's time in this round. CPU time is that of this
+ * whole process. `WholePipeline` takes two more words, which are the records' format and the file of contracts.
  *
  * Arguments: brokers, application, state folder.
  */
@@ -64,17 +65,20 @@ public final class Rounds {
         final StreamsBuilder builder = new StreamsBuilder();
         if (application.equals("SameWork")) {
             SameWork.build(builder, words[0], words[1]);
+        } else if (application.equals("WholePipeline")) {
+            WholePipeline.build(builder, words[0], words[1], words[3], words[4]);
         } else {
             MinimalFold.build(builder, words[0], words[1]);
         }
         LEFT.set(Long.parseLong(words[2]));
         done = new CountDownLatch(1);
-        final long[] began = new long[2];
+        final long[] began = new long[3];
         final KafkaStreams streams = new KafkaStreams(builder.build(), options);
         streams.setStateListener((now, before) -> {
             if (now == KafkaStreams.State.RUNNING && began[1] == 0) {
                 began[0] = SYSTEM.getProcessCpuTime();
                 began[1] = System.nanoTime();
+                began[2] = compilingNs();
             } else if (now == KafkaStreams.State.ERROR) {
                 Runtime.getRuntime().halt(1);
             }
@@ -85,7 +89,12 @@ public final class Rounds {
         }
         streams.close(); // commits what was processed
         final long sinceStart = SYSTEM.getProcessCpuTime();
-        return "spent " + (sinceStart - began[0]) + " " + (System.nanoTime() - began[1]) + " " + sinceStart;
+        return "spent %d %d %d %d".formatted(
+            sinceStart - began[0], System.nanoTime() - began[1], sinceStart, compilingNs() - began[2]);
+    }
+
+    private static long compilingNs() {
+        return ManagementFactory.getCompilationMXBean().getTotalCompilationTime() * 1_000_000;
     }
 
     public static void main(final String[] words) throws Exception {

@@ -30,7 +30,7 @@ import org.apache.kafka.streams.state.Stores;
  * it also leaves out what the workloads do not use: other contract fields, families, limits on each field, marks on
  * contradictions, and forgetting. It keeps contracts in memory only.
  */
-public final class SameWork implements Processor<byte[], byte[], byte[], byte[]> {
+public class SameWork implements Processor<byte[], byte[], byte[], byte[]> {
     private final ObjectMapper mapper = new ObjectMapper();
     private final ObjectReader reader = mapper.readerFor(Event.class);
     private final ObjectWriter writer = mapper.writerFor(Entry.class);
@@ -38,12 +38,16 @@ public final class SameWork implements Processor<byte[], byte[], byte[], byte[]>
     private KeyValueStore<String, Evidence> jobs;
     private KeyValueStore<String, Mark> marks;
     private Timers timers;
-    private final List<Contract> contracts = new ArrayList<>(List.of(Contract.BUILT_IN));
+    final List<Contract> contracts = new ArrayList<>(List.of(Contract.BUILT_IN));
 
     static void build(final StreamsBuilder builder, final String input, final String output) {
+        addStores(builder);
+        Rounds.through(builder, input, output, SameWork::new, "jobs", "marks");
+    }
+
+    static void addStores(final StreamsBuilder builder) {
         builder.addStateStore(store("jobs", (topic, one) -> one.toBytes(), (topic, bytes) -> Evidence.of(bytes)));
         builder.addStateStore(store("marks", (topic, one) -> one.toBytes(), (topic, bytes) -> Mark.of(bytes)));
-        Rounds.through(builder, input, output, SameWork::new, "jobs", "marks");
     }
 
     /** Cached: its changelog gets what changed since the last commit, not every change. */
@@ -69,10 +73,22 @@ public final class SameWork implements Processor<byte[], byte[], byte[], byte[]>
             final String steps = text(headers, "fn-steps");
             take(record, steps.isEmpty() ? new String[0] : steps.split(" "));
         } else if (kind.equals("tick")) {
-            timers.tick(tree(record).get("at").asLong(), key -> fire(key, record.timestamp()));
+            tick(tree(record).get("at").asLong(), record.timestamp());
         } else if (kind.equals("command") && tree(record).has("document")) {
             contracts.add(Contract.of(tree(record).get("document")));
         }
+    }
+
+    final void tick(final long timeNs, final long timestamp) {
+        timers.tick(timeNs, key -> fire(key, timestamp));
+    }
+
+    Event read(final byte[] lines, final int begin, final int length) throws IOException {
+        return reader.readValue(lines, begin, length);
+    }
+
+    Headers headersOf(final Entry entry, final byte[] key) {
+        return null;
     }
 
     private JsonNode tree(final Record<byte[], byte[]> record) {
@@ -117,9 +133,9 @@ public final class SameWork implements Processor<byte[], byte[], byte[], byte[]>
         Rounds.saw(steps.length + 1);
     }
 
-    private void fold(final long timestamp, final byte[] lines, final int begin, final int length) {
+    final void fold(final long timestamp, final byte[] lines, final int begin, final int length) {
         try {
-            final Event event = reader.readValue(lines, begin, length);
+            final Event event = read(lines, begin, length);
             final Evidence known = jobs.get(event.job);
             final Evidence job = known == null ? open(event) : known;
             final Entry entry = judge(event, job, known == null);
@@ -137,7 +153,7 @@ public final class SameWork implements Processor<byte[], byte[], byte[], byte[]>
         }
         try {
             final byte[] key = entry.job.getBytes(StandardCharsets.US_ASCII);
-            context.forward(new Record<>(key, writer.writeValueAsBytes(entry), timestamp));
+            context.forward(new Record<>(key, writer.writeValueAsBytes(entry), timestamp, headersOf(entry, key)));
         } catch (final IOException fault) {
             throw new UncheckedIOException(fault);
         }

@@ -28,10 +28,11 @@ _JVM = ("-Xmx1g", "-XX:+UseG1GC")
 
 
 class Folded(NamedTuple):
-    """One round. since_start: CPU seconds of the process since it began."""
+    """One round. since_start: CPU seconds of the process since it began. compiling_s: the compiler's time."""
 
     spent: Spent
     since_start: float
+    compiling_s: float
 
 
 def compile_peers(folder: Path) -> Path | None:
@@ -72,12 +73,14 @@ class StreamsPeer:
                 command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True
             )
 
-    def begin(self, topic: str, events: int) -> str:
+    def begin(self, topic: str, events: int, *more: str) -> str:
         """Have it fold a topic with so many events; the topic that it writes to."""
         self.rounds += 1
         into = new_topic(self._kafka, f"{self.name}-{self.rounds}")
+        if self.name == "WholePipeline":
+            new_topic(self._kafka, f"{into}-deltas")
         assert self._process.stdin is not None
-        self._process.stdin.write(f"{topic} {into} {events}\n")
+        self._process.stdin.write(" ".join([topic, into, str(events), *more]) + "\n")
         self._process.stdin.flush()
         return into
 
@@ -86,8 +89,8 @@ class StreamsPeer:
         assert self._process.stdout is not None
         for line in self._process.stdout:
             if line.startswith("spent "):
-                cpu, wall, since_start = [int(figure) / 1e9 for figure in line.split()[1:]]
-                return Folded(Spent(cpu, wall), since_start)
+                cpu, wall, since_start, compiling_s = [int(figure) / 1e9 for figure in line.split()[1:]]
+                return Folded(Spent(cpu, wall), since_start, compiling_s)
         raise Failed(f"bench: {self.name} ended with {self._process.wait()}: {self._log.read_text()[-500:]}")
 
     def close(self) -> None:
