@@ -53,6 +53,9 @@ class Consumer:
         self.asked: list[tuple[int, float]] = []
 
     def subscribe(self, topics: list[str], **callbacks: Any) -> None: ...
+    def memberid(self) -> str:
+        return "member"
+
     def get_watermark_offsets(self, place: object, cached: bool) -> tuple[int, int]:
         return -1001, -1001  # The client has not learned them yet.
 

@@ -304,6 +304,9 @@ class KafkaGroupReader:
 
     def _subscribe(self) -> None:
         topics = [self._idle_topic] if self._is_idle else self._wanted
+        if not self._consumer.memberid():
+            # librdkafka 2.16 aborts the process if a subscription changes while a client without a session is joining.
+            self._consumer.unsubscribe()
         self._consumer.subscribe(topics, on_assign=self._assigned, on_revoke=self._revoked, on_lost=self._revoked)
 
     def _give_up(self) -> FinalityError:
