@@ -1,7 +1,7 @@
 // The applied contracts, one page at a time.
 
 import { contractEditor } from './contract_editor.js'
-import { button } from './shared/alerts.js'
+import { button, dataOf } from './shared/alerts.js'
 import { askAll, contractPath, query, Refused } from './shared/api.js'
 import { budget, requirements, rules, selects } from './shared/contract_terms.js'
 import { element, table, users } from './shared/elements.js'
@@ -10,7 +10,6 @@ import { prefixed } from './shared/prefix.js'
 import { reportActions, reports } from './shared/report_download.js'
 import { changeRollout, consumerCard, rolloutSummary } from './shared/rollouts.js'
 import { run } from './shared/run.js'
-import { loadTenants } from './shared/tenant_choice.js'
 import { count, none, plural, relative } from './shared/words.js'
 
 const PAGE = 25
@@ -53,8 +52,8 @@ function listPart(list) {
   ]
 }
 
-function draw({ list, rollouts, session }) {
-  const add = button('add', 'New contract', null)
+function draw({ list, rollouts, session, tenants }) {
+  const add = button('add', 'New contract', [filters.tenant, 'default'].find((name) => tenants.includes(name)) ?? tenants[0] ?? 'default')
   if (!list.tenants.length) {
     return element('div', { class: 'empty card' }, element('p', {}, element('strong', {}, 'No contract has been applied yet.')),
       element('p', {}, 'Every job only has to succeed. To require deadlines, schedules or metrics, write a contract here or run ', code('finality contracts apply'), '. The command ',
@@ -67,16 +66,10 @@ function draw({ list, rollouts, session }) {
 }
 
 async function load() {
-  const [list, rollouts, session] = await askAll(`/contracts/search${query({ ...filters, limit: PAGE, cursor: first || '' })}`, '/rollouts', '/session')
+  const [list, rollouts, session, tenants] = await askAll(`/contracts/search${query({ ...filters, limit: PAGE, cursor: first || '' })}`, '/rollouts', '/session', '/tenants')
   if (list instanceof Refused) throw list
-  return { list, rollouts, session }
-}
-
-/** The text names its tenant, and the preview repeats it. */
-async function add() {
-  const tenants = await loadTenants()
-  edit(null, [filters.tenant, 'default'].find((name) => tenants.includes(name)) ?? tenants[0])
+  return { list, rollouts, session, tenants: tenants instanceof Refused ? list.tenants : tenants }
 }
 
 const edit = contractEditor(() => page.reload())
-const page = run({ load, draw, concerns: () => false, actions: { rollout: changeRollout(() => page.reload()), add, ...reportActions } })
+const page = run({ load, draw, concerns: () => false, actions: { rollout: changeRollout(() => page.reload()), add: (pressed) => edit(null, dataOf(pressed)), ...reportActions } })
