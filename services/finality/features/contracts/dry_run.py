@@ -26,6 +26,7 @@ from finality.core.records import COMMAND, EVENT, EVIDENCE
 from finality.features.across_runs.dry_run_terms import RecordedTerms
 from finality.features.contracts.near_misses import near_misses
 from finality.features.contracts.recorded_successors import RecordedSuccessors
+from finality.features.contracts.shortcuts import Shortcuts
 from finality.features.schedules.dry_run_schedules import RecordedSchedules
 from finality.index.runs import StoredRun
 from finality.sources.files import FileRecords, lacks_times
@@ -45,7 +46,8 @@ class Rehearsal:
     a time that its source left out cannot satisfy a contract that depends on times, so its result is UNPROVEN.
     """
 
-    def __init__(self, contracts: Sequence[Contract]) -> None:
+    def __init__(self, contracts: Sequence[Contract], shortcuts: Shortcuts | None = None) -> None:
+        self._shortcuts = shortcuts
         parameters = Parameters(log_time="events", memory=str(2**62))
         voters = (Voters(1, "here", ("r1",)),)
         self._fold = Fold(Genesis(1, "0", "rehearsal", parameters, 1, "here", voters, FOLD_VERSION))
@@ -138,7 +140,8 @@ class Rehearsal:
         """Decide the remaining outcomes after the last event. `working` is called often, and may raise to cancel."""
         for added in self.schedules.events():
             working()
-            self._step(EVENT, msgspec.json.encode(added))
+            if not (self._shortcuts and self._shortcuts.is_needless(added, self.said.get(added["job"], {}))):
+                self._step(EVENT, msgspec.json.encode(added))
         self._take(self._fold.let_end(self._recorded_until))
         for event in self._not_due:
             self._fold_event(event, encode_event(event))

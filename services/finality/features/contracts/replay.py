@@ -13,6 +13,7 @@ from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.event import ENDED, TRIGGER, UNSCHEDULED, Event
 from finality.features.contracts.dry_run import Rehearsal
 from finality.features.contracts.dry_run_notes import replayable
+from finality.features.contracts.shortcuts import Shortcuts
 from finality.features.contracts.stored_runs import Effort, Period, is_placeholder
 from finality.index.runs import StoredRun
 
@@ -85,20 +86,30 @@ def _metrics(run: StoredRun) -> dict[str, str]:
 
 
 def replay(
-    contracts: Sequence[Contract], runs: Iterable[StoredRun], applied: Applied, period: Period, effort: Effort
+    contracts: Sequence[Contract],
+    runs: Iterable[StoredRun],
+    applied: Applied,
+    period: Period,
+    effort: Effort,
+    takes_shortcuts: bool = False,
 ) -> Rehearsal:
-    """Fold the runs in the order of their times. Placeholders of missed runs and reruns are not runs of their own."""
+    """Fold the runs in the order of their times. Placeholders of missed runs and reruns are not runs of their own.
+
+    For `takes_shortcuts`, see `Shortcuts`.
+    """
+    shortcuts = Shortcuts(contracts) if takes_shortcuts else None
     timed: list[tuple[int, Event]] = []
     for run in runs:
         if not (run.is_rerun or is_placeholder(run) or is_misdated(run, period)):
             at = 0
-            for event in events_of(run, own_slot(run, applied)):
+            events = list(events_of(run, own_slot(run, applied)))
+            for event in events[-1:] if shortcuts and shortcuts.needs_only_ending(run) else events:
                 at = max(at, int(event.at or run.began))
                 timed.append((at, event))
     timed.sort(key=lambda row: row[0])
     if period.is_live:  # The fold's time jumps ahead only when two jobs agree on it.
         timed += [(0, Event(job=_CLOCK + name, at=str(period.until), phase="PENDING")) for name in "ab"]
-    rehearsal = Rehearsal([replayable(contract) for contract in contracts])
+    rehearsal = Rehearsal([replayable(contract) for contract in contracts], shortcuts)
     for number, (_, event) in enumerate(timed):
         rehearsal.fold(event)
         if number % 1_000 == 0:

@@ -237,7 +237,7 @@ def suggest_from_index(
         together = related.get(group[:2], [group[:2]])
         if runs := stored.runs_of([row for series in together for row in rows.pop(series, ())]):
             drafts = _drafts(runs, names, known, zone, end_s, quiet)
-            dry_run = partial(replay, runs=runs, applied=known, period=whole, effort=quiet)
+            dry_run = partial(replay, runs=runs, applied=known, period=whole, effort=quiet, takes_shortcuts=True)
             rehearsal = _backtested(drafts, skipped, dry_run, zone)
             found.contracts += _counted(drafts, rehearsal)
             schedules = rehearsal.schedules
