@@ -94,11 +94,12 @@ class Script(NamedTuple):
 
 
 class Call(NamedTuple):
-    """One run of a script on one key."""
+    """One run of a script on one key. `data` holds further arguments, which are already encoded."""
 
     script: Script
     key: str
     args: tuple[str, ...]
+    data: Sequence[bytes] = ()
 
 
 class _Wire(Protocol):
@@ -184,7 +185,7 @@ def _connection(url: str, options: RedisOptions, configured_hosts: Sequence[str]
 def _packed(call: Call, is_loaded: bool) -> bytes:
     """The call in RESP. The library's packer takes four times as long for the many arguments of a write."""
     script = ("EVALSHA", call.script.digest) if is_loaded else ("EVAL", call.script.text)
-    parts = [text.encode() for text in (*script, "1", call.key, *call.args)]
+    parts = [*[text.encode() for text in (*script, "1", call.key, *call.args)], *call.data]
     return b"*%d\r\n%b" % (len(parts), b"".join([b"$%d\r\n%b\r\n" % (len(part), part) for part in parts]))
 
 

@@ -14,5 +14,5 @@ def test_packed_call_matches_client_library_bytes(is_loaded):
     head = ("EVALSHA", script.digest) if is_loaded else ("EVAL", script.text)
     arguments = ("", "1,20", "é\r\n", "x" * 9_000)
     command = (*head, "1", "kéy", *arguments)
-    call = Call(script, "kéy", arguments)
+    call = Call(script, "kéy", arguments[:2], [text.encode() for text in arguments[2:]])
     assert _packed(call, is_loaded) == b"".join(Connection().pack_commands([command]))
