@@ -17,7 +17,7 @@ pytestmark = pytest.mark.release
 
 def test_an_open_page_follows_a_failover_and_a_drill_leads_to_its_report(serve, stack1, tmp_path):
     report, _ = drilled(tmp_path, small("primary-killed", tmp_path), "--stack", "--out", "reports")
-    (tmp_path / "recovery_ms").write_text(str(report["recovery_ms"]))
+    (tmp_path / "recovery_ms").write_text(str(report["takeovers"][0]["recovery_ms"]))
     with ExitStack() as held, ThreadPoolExecutor(1) as browser:
         sites = Sites(serve, stack1, tmp_path, held)
         sites.start("primary")
