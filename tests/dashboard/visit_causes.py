@@ -25,7 +25,7 @@ def causes(browser: Browser, base: str) -> list[str]:
         expect(page.locator("a.job")).to_have_count(missed)
         page.get_by_role("button", name="Search").click()
         page.wait_for_load_state()
-        expect(page.locator("input[name=label]")).to_have_count(2)
+        expect(page.locator(".linked-filter")).to_contain_text("image=v2, zone=b")
         expect(page.locator("a.job")).to_have_count(missed)
 
         visitor.open("/causes")

@@ -299,7 +299,7 @@ def searches(browser: Browser, base: str) -> list[str]:
     team.sees("caption", "1 run, newest first")
     for field in ("text", "label"):
         search("/jobs", field, "team = data")
-        team.sees("caption", "50 of 61 runs")
+        team.sees("caption", "50 runs of 61")
         search("/jobs", field, "team=data, host=n2")
         expect(page.locator("tbody a.job")).to_have_text(["load"])
     team.look_in_all_views("runs")

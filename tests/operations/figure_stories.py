@@ -169,6 +169,25 @@ def the_timeline_counts_the_problems_of_all_pages(site):
     assert site.request("stranger", "GET", "timeline").json()["problems"] == {}
 
 
+def a_page_gets_only_its_alerts(site):
+    for number in range(40):
+        site.apply(f"job-{number}")
+    for number in range(40):
+        site.send(f"bad-{number}", f"job-{number}", "FAILED")
+    site.wait(120)
+    alerts = get(site, "job-alerts")
+    merged = [alert for alert in alerts if alert["merged_into"]]
+    assert len(merged) > 20
+    assert get(site, "job-alerts", merged="false") == [alert for alert in alerts if alert not in merged]
+    summary = merged[0]["merged_into"]
+    parts = {alert["id"] for alert in merged if alert["merged_into"] == summary}
+    assert {alert["id"] for alert in get(site, "job-alerts", incident=summary)} == {summary, *parts}
+    scope = {"series": merged[0]["affected"][0], "contract": merged[0]["contract"]}
+    assert {alert["id"] for alert in get(site, "job-alerts", tenant="acme", **scope)} == {summary, merged[0]["id"]}
+    assert get(site, "job-alerts", tenant="beta", **scope) == []
+    assert site.request("stranger", "GET", f"job-alerts?incident={summary}").json() == []
+
+
 def an_unavailable_active_site_is_a_delay(site):
     assert get(site, "delay") == {"reason": "primary is the active site, but it is unavailable"}
     team_site._STATUS["unreachable"] = []
@@ -190,6 +209,7 @@ STORIES = {
         a_search_finds_details_and_labels,
         a_run_that_never_ended_counts_when_it_expired,
         the_timeline_counts_the_problems_of_all_pages,
+        a_page_gets_only_its_alerts,
         an_unavailable_active_site_is_a_delay,
     )
 }

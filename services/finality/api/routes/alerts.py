@@ -20,6 +20,7 @@ from finality.api.http.auth_guard import caller_of, doorkeeper
 from finality.api.http.error_responses import may_answer
 from finality.api.http.options_method import with_options
 from finality.api.operations import alerts as operations
+from finality.api.operations.alert_selection import AlertSelection, select_job_alerts
 from finality.api.routes.jobs import Word
 from finality.core.contracts.glob import literal_pattern
 from finality.core.errors import UsageError
@@ -33,18 +34,32 @@ Id = Annotated[str, Parameter(max_length=200)]
 _Ended = Annotated[bool, Parameter(description=f"List the latest {MAX_ENDED} alerts that ended in the last 7 days.")]
 _IfVersion = Annotated[str | None, Parameter(description="The alert's version that was read.", max_length=100)]
 _OnlyId = Annotated[str, Parameter(description="Only the alert with this ID.", max_length=200)]
+_Incident = Annotated[str, Parameter(description="Only this open alert and those merged into it.", max_length=200)]
+_About = Annotated[str, Parameter(description="Only the open alerts that can concern such a job.", max_length=512)]
+_Merged = Annotated[bool, Parameter(description="If false, open alerts that are part of another one are left out.")]
 
 
 def job_alert_routes(backend: Backend, access: Access) -> Router:
     """Return the routes below `/api/v1/job-alerts` and `/api/v1/silences`."""
 
     @get("/job-alerts", summary="List job alerts", responses=may_answer(), sync_to_thread=True)
-    def job_alerts(request: Ask, ended: _Ended = False, alert: _OnlyId = "") -> list[JobAlert]:
+    def job_alerts(
+        request: Ask,
+        ended: _Ended = False,
+        alert: _OnlyId = "",
+        *,
+        incident: _Incident = "",
+        tenant: _About = "",
+        series: _About = "",
+        contract: _About = "",
+        merged: _Merged = True,
+    ) -> list[JobAlert]:
         """Lists open job alerts, or those that have ended, newest first."""
         caller = caller_of(request)
         if ended:
             return list(map(_job_alert, operations.list_ended_alerts(caller, backend, alert)))
-        found = [_job_alert(one) for one in operations.list_job_alerts(caller, backend) if alert in ("", one["id"])]
+        selection = AlertSelection(alert, incident, tenant, series, contract, merged)
+        found = list(map(_job_alert, select_job_alerts(caller, backend, selection)))
         if alert and found and found[0].cause == "NOT_JUDGED":
             found[0].unchecked_runs = operations.list_unchecked_runs(caller, backend, alert)
         return found

@@ -66,8 +66,7 @@ function endedPart(ended, matching, session) {
 function listPart({ alerts, silences, session, ended }) {
   const allEnded = ended instanceof Refused ? [] : ended
   const matchingEnded = allEnded.filter(matches)
-  // A search also finds the alerts that are sent as part of another one.
-  const matching = alerts.filter((alert) => (!alert.merged_into || filters.text || filters.cause) && matches(alert))
+  const matching = alerts.filter(matches)
   const shown = [...matching.filter(STATES[Object.hasOwn(STATES, filters.state) ? filters.state : ''][1]).sort(byImpact), ...endedIn(filters.state, matchingEnded)]
   const tools = alerts.length || silences.length || allEnded.length ? toolbar([...alerts, ...allEnded], matching, silences, matchingEnded) : null
   if (filters.state === 'ended') return [tools, endedPart(ended, matchingEnded, session)]
@@ -163,7 +162,9 @@ async function uncheckedRunsOf(alert) {
 const rerunChoices = (alert) => (canRerun(alert) ? orRefused(`/actions${query({ job: alert.root.job })}`) : [])
 
 async function load() {
-  const [alerts, silences, session, summary] = await askAll('/job-alerts', '/silences', '/session', '/summary?broken=false')
+  // A search also finds the alerts that are sent as part of another one.
+  const wanted = ident ? { incident: ident } : { merged: Boolean(filters.text || filters.cause) }
+  const [alerts, silences, session, summary] = await askAll(`/job-alerts${query(wanted)}`, '/silences', '/session', '/summary?broken=false')
   for (const part of [alerts, silences]) if (part instanceof Refused) throw part
   const shown = alerts.find((alert) => alert.id === ident)
   const [ended, actions, successor, unchecked] = await Promise.all([endedAlerts(alerts), shown && isOperator(session) ? rerunChoices(ledByFailingRun(shown)) : [],

@@ -117,10 +117,11 @@ const orRefused = (part) => ask(part).catch((error) => (error instanceof Refused
 const listIf = async (isNeeded, part) => (isNeeded ? known(await orRefused(part)) : [])
 
 async function load() {
-  const [state, history, orders, explained, receipts, family, alerts, session, interventions] = await askAll(...[`contract-state${query(PROVISIONAL)}`, `history${query({ limit: ENTRIES })}`, 'orders', 'explanation', 'notifications'].map((part) => `${path}/${part}`),
-    `/jobs${query({ parent: key, order: 'time', limit: CHILDREN, ...PROVISIONAL })}`, '/job-alerts', '/session', `/interventions${query({ job: key })}`)
+  const [state, history, orders, explained, receipts, family, session, interventions] = await askAll(...[`contract-state${query(PROVISIONAL)}`, `history${query({ limit: ENTRIES })}`, 'orders', 'explanation', 'notifications'].map((part) => `${path}/${part}`),
+    `/jobs${query({ parent: key, order: 'time', limit: CHILDREN, ...PROVISIONAL })}`, '/session', `/interventions${query({ job: key })}`)
   if (state instanceof Refused) throw state
-  const [silences, reruns, actions, risks, detail, links] = await Promise.all([
+  const [alerts, silences, reruns, actions, risks, detail, links] = await Promise.all([
+    orRefused(`/job-alerts${query({ tenant, series: state.group, contract: state.contract[0] })}`),
     listIf(isProblem(state.state), silencesPath(subject(state))),
     listIf(state.reruns.length || known(orders).some((order) => order.requested_by), `${path}/reruns`),
     listIf(state.final && isOperator(session) && !state.marks.includes('RERUN'), `/actions${query({ job: key })}`),

@@ -101,9 +101,9 @@ const shortcuts = () => element('nav', { class: 'choices', 'aria-label': 'Filter
   element('a', { href: `/jobs${query({ ...filters, unmet })}`, 'aria-current': filters.unmet === unmet ? 'true' : null }, text)))
 
 function caption({ jobs, next, total, is_total_exact: isExact }) {
-  if (total === undefined) return `${plural(jobs.length, cursor ? 'older run' : 'run')}, newest first`
-  const all = `${isExact ? '' : 'at least '}${plural(total, 'run')}, newest first`
-  return cursor || next ? `${count(jobs.length)} of ${all}` : all[0].toUpperCase() + all.slice(1)
+  const shown = plural(jobs.length, cursor ? 'older run' : 'run')
+  const isWhole = total === undefined || (isExact && !cursor && !next)
+  return `${shown}${isWhole ? '' : ` of ${isExact ? '' : 'at least '}${count(total)}`}, newest first`
 }
 
 function draw(list) {

@@ -111,7 +111,7 @@ function slowerTag({ runs }) {
 
 function seriesRow(series, alerts, showsTenant) {
   const last = statusRun(series)
-  const own = isProblem(last.state) ? alerts.filter((alert) => !alert.merged_into && isAbout(alert, last)) : []
+  const own = isProblem(last.state) ? alerts.filter((alert) => isAbout(alert, last)) : []
   const handled = own.length && (own.every((alert) => alert.silence) ? 'Silenced' : own.every((alert) => alert.acknowledged) && 'Acknowledged')
   return [JSON.stringify([series.tenant, series.name]), [
     element('div', { class: 'named' }, element('a', { class: 'series', href: seriesPath(series.tenant, series.name), title: series.name }, users(series.name)),
@@ -163,7 +163,7 @@ function incidentPart({ list, alerts, session }) {
 }
 
 function alertPart({ alerts, silences, session }) {
-  const others = alerts.filter((alert) => (!isIncident(alert) || alert.recovered) && !alert.merged_into && alert.cause !== 'APPROVAL' && hasProfile(alert, filters)).sort(byImpact)
+  const others = alerts.filter((alert) => (!isIncident(alert) || alert.recovered) && alert.cause !== 'APPROVAL' && hasProfile(alert, filters)).sort(byImpact)
   if (!others.length && !silences.length) return null
   return section('alerts', 'Other alerts and silences', alertList(others.slice(0, ALERTS), silences.slice(0, ALERTS), session),
     Math.max(others.length, silences.length) > ALERTS ? element('p', {}, element('a', { href: alertsPath() }, 'Show all alerts and silences')) : null)
@@ -226,7 +226,7 @@ function draw(data) {
 
 async function loadLists(wanted) {
   const { tenant, owner, label } = wanted
-  const parts = await askAll(`/series${query({ ...wanted, cursor, ...PROVISIONAL })}`, `${OTHERS}&unmet=true`, '/summary?broken=false', '/job-alerts', '/silences', '/session',
+  const parts = await askAll(`/series${query({ ...wanted, cursor, ...PROVISIONAL })}`, `${OTHERS}&unmet=true`, '/summary?broken=false', '/job-alerts?merged=false', '/silences', '/session',
     `/approvals${query({ tenant, owner, label })}`, `/at-risk${query({ tenant, owner, label })}`, '/series/shared')
   for (const part of parts.slice(0, 2)) if (part instanceof Refused) throw part
   return parts

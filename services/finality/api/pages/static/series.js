@@ -137,15 +137,15 @@ async function enoughRuns({ members }, { jobs, next }) {
 }
 
 async function load() {
-  const [detail, runs, alerts, session, risks, graph] = await askAll(`/series/detail${query({ tenant, name, zone: zoneName(), ...PROVISIONAL })}`,
-    runsPath(CHARTED), '/job-alerts', '/session',
+  const [detail, runs, session, risks, graph] = await askAll(`/series/detail${query({ tenant, name, zone: zoneName(), ...PROVISIONAL })}`,
+    runsPath(CHARTED), '/session',
     `/at-risk${query({ tenant, series: name })}`, `/series/dependencies${query({ tenant, name })}`)
   await followSeries(tenant, name, detail)
   for (const part of [detail, runs]) if (part instanceof Refused) throw part
   const last = statusRun(detail.series)
   const childPaths = isProblem(last.state) ? [`/jobs${query({ parent: last.key, order: 'time', limit: CHILDREN })}`] : []
   const contract = contractOf(detail.series)
-  const [[silences, family], destinations, terms, jobs] = await Promise.all([askAll(silencesPath(last), ...childPaths), loadDestinations(ownScope),
+  const [[alerts, silences, family], destinations, terms, jobs] = await Promise.all([askAll(`/job-alerts${query({ ...ownScope, contract: last.contract })}`, silencesPath(last), ...childPaths), loadDestinations(ownScope),
     contract ? loadTerms({ ...ownScope, contract }) : null, enoughRuns(detail, runs)])
   current = detail.series
   return { detail, jobs, children: family?.jobs ?? [], alerts, silences, session, risks, graph, destinations, terms }
