@@ -38,6 +38,7 @@ def through_failover(browser: Browser, base: str) -> list[str]:
     expect(page.locator("#site-dr h2")).to_have_text("dr active")
     expect(page.locator("#summary")).to_contain_text("dr is active")
     expect(page.locator("#site-primary h2")).to_have_text("primary archive")
+    expect(page.locator("#site-primary")).to_contain_text("becomes the standby once its services run")
     expect(page.locator("#takeovers tbody td")).to_contain_text(["primary", "dr", "forced"])
     expect(page.locator("#alerts")).to_contain_text("STANDBY_MISSING")
     visitor.look_in_all_views("sites-after")
@@ -57,7 +58,7 @@ def drill_report(browser: Browser, base: str) -> list[str]:
     expect(page.locator("#trend rect.usual")).to_have_count(1)
     visitor.look_in_all_views("drills")
     row.get_by_role("link").click()
-    expect(page.locator("h1")).to_contain_text("primary-killed")
+    expect(page.locator("h1")).to_contain_text("Failover drill: ")
     visitor.look_in_all_views("drill-report")
     return visitor.wrong
 

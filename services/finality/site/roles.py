@@ -163,7 +163,8 @@ def _judged(
     now = time.time_ns() // 10**6
     fields, problems = settings_status(reports, now)
     voters = document["voters"] if site is not None else _voters_known_elsewhere(document, opened)
-    document = {**document, **roles_of(name, document["active"], said), **fields}
+    rejoins = site is not None and site.context.failover.is_on
+    document = {**document, **roles_of(name, document["active"], said, rejoins), **fields}
     document["alerts"] = [*document["alerts"], *failure_alerts(reports)]
     # At an archive, a process that follows the role keeps its name, but has stopped its voter.
     running = running_voters(reports, now) if document["role"] != "archive" else set()
@@ -231,11 +232,11 @@ def _stopped_components(context: Context, reports: Sequence[ProcessReport], now:
     ]
 
 
-def roles_of(name: str, names_itself: bool | None, said: Mapping[str, Said]) -> dict[str, Any]:
+def roles_of(name: str, names_itself: bool | None, said: Mapping[str, Said], rejoins: bool = False) -> dict[str, Any]:
     """Return a site's role, its generation and its pending steps (`debts`).
 
     `names_itself` is true if the site's own log records it as active, and None if it is unreachable. `said` has the
-    view of each reachable site.
+    view of each reachable site. With `rejoins`, a replaced site takes the remaining steps automatically.
     """
     own = said.get(name)
     if own is None:
@@ -255,12 +256,12 @@ def roles_of(name: str, names_itself: bool | None, said: Mapping[str, Said]) -> 
     is_leader = (leader.site, leader.generation) == (name, own.generation)
     if not is_leader and (own.is_forked or (names_itself and newest.is_forced)):
         role = "archive"
-        debts.append(
-            {
-                "what": f"the topics of {name} contain a history that ended with a failover",
-                "why": f"{leader.site} took over; run 'finality site failback --prepare --to {name}' for new topics",
-            }
-        )
+        step = f"run 'finality site failback --prepare --to {name}' for new topics"
+        if rejoins:
+            debts.clear()
+            step = f"{name} becomes the standby once its services run and its stranded events are recovered"
+        what = f"the topics of {name} contain a history that ended with a failover"
+        debts.append({"what": what, "why": f"{leader.site} took over; {step}"})
     else:
         role = "active" if names_itself else "standby"
     return {"role": role, "generation": own.generation, "debts": debts}

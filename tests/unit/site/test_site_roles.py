@@ -38,3 +38,8 @@ def test_old_site_is_an_archive_after_failover_until_it_gets_new_topics() -> Non
         "failback" in found["debts"][1]["why"],
     ] == [True] * 2
     assert roles_of("a", False, {**said, "a": Said(TOOK, True, 2)}) == {"role": "standby", "generation": 2, "debts": []}
+
+
+def test_with_a_witness_nobody_is_asked_to_finish_a_failover() -> None:
+    (debt,) = roles_of("a", True, {"a": Said(BEGAN, False, 1), "b": Said(TOOK, True, 1)}, rejoins=True)["debts"]
+    assert debt["why"].startswith("b took over; a becomes the standby once its services run")

@@ -1,4 +1,4 @@
-title: The site that leads is killed under load, and comes back
+title: The active site is killed under load, and comes back
 rate: 1000
 goals: {recovery_ms: 30000, stranded: 10000, missed: 5000}
 steps:

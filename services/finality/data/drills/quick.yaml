@@ -1,4 +1,4 @@
-title: For a first look, the site that leads is killed under a small load
+title: For a first look, the active site is killed under a small load
 partitions: 2
 rate: 200
 goals: {recovery_ms: 30000, stranded: 4000, missed: 2000}
