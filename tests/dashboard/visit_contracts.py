@@ -14,7 +14,7 @@ def many_contracts(browser: Browser, base: str) -> list[str]:
     visitor.open("/contracts")
     expect(page.locator("caption")).to_have_text("1 to 25 of 5,000 contracts")
     links = page.get_by_role("navigation", name="Pages").get_by_role("link")
-    pages = ["Overview", "Timeline", "Alerts", "Runs", "Causes", "Contracts", "Audit", "Settings"]
+    pages = ["Overview", "Timeline", "Alerts", "Runs", "Causes", "Contracts", "Rejected", "Audit", "Settings"]
     expect(links).to_have_text(pages)
     visitor.look_at_both_widths("contracts")
     assert page.evaluate("document.body.scrollHeight") < 2500

@@ -193,20 +193,21 @@ def every_form(browser: Browser, base: str) -> list[str]:
 
 
 def narrow_silence(browser: Browser, base: str) -> list[str]:
-    """Silencing the alert of one series leaves the other series of its contract alone."""
+    """Silencing the alert of one series leaves the other series of its contract alone. A reason is not blank."""
     user = ApiUser(browser, base)
     user.store_contract("etl", selector={"series": "etl-*"})
     user.report("etl-a", "1")
     user.open("/alerts")
     user.press("Silence…")
-    user.fill(reason="   ")
-    user.dialog.locator("[type=submit]").click()
-    assert user.call("GET", "silences") == []
     user.fill(reason="known")
     user.confirm()
     user.report("etl-b", "1")
     user.wait(300)
     assert "etl-b" in json.dumps(user.wait()["received"])
+    user.press("Silence by owner or label…")
+    user.fill(owner="data", reason="   ")
+    user.dialog.locator("[type=submit]").click()
+    expect(user.dialog.locator(":invalid[name]")).to_have_attribute("name", "reason")
     return user.wrong
 
 

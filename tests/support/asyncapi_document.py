@@ -211,6 +211,7 @@ def _dead_letter_message(kind: str, struct: type, text: str) -> dict[str, Any]:
                 ("field", "The invalid field."),
                 ("found", "The value that was found."),
                 ("wanted", "The expected form."),
+                ("job", "The key of the source record, if that is a job key."),
             )
         },
     }

@@ -50,7 +50,8 @@ def visible_dead_letters(
         owners = topics.owners.get(letter.origin.topic_id) if letter.origin else None
         if owners or caller.tenants is None:
             return all(map(caller.sees, owners or ()))
-        return all(map(caller.principal.sees_job, jobs_of(letter, topics) or [""]))
+        named = jobs_of(letter, topics) if owners is None else [letter.job]  # A user's topic has no keys of ours.
+        return all(map(caller.principal.sees_job, named or [""]))
 
     return filter(is_visible, letters), topics
 

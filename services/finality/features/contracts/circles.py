@@ -21,12 +21,10 @@ def circle_faults(contract: Contract, applied: Iterable[Contract], aliases: Alia
         return []
     own = {one.name: one for one in applied if one.tenant == contract.tenant}
     earlier = own.get(contract.name)
-    before = _Graph(own.values(), aliases)
     after = _Graph((own | {contract.name: contract}).values(), aliases)
     for number, upstream in after.upstream(contract):
         circle = after.path(upstream, contract)
-        is_stored = earlier is not None and before.has_circle(earlier, upstream)
-        if circle and not is_stored:
+        if circle and not (earlier and _Graph(own.values(), aliases).has_circle(earlier, upstream)):
             return [Fault(("spec", "after", number, "series"), _reason(circle), "remove one of these dependencies")]
     return []
 

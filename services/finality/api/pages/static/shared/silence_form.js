@@ -18,8 +18,9 @@ const EFFECT = 'Finality still records every run, and reports alerts that are st
  * @property {string} [contract]
  */
 
-const commonFields = () => [
-  field('reason', 'Reason', 'input', { required: true, maxlength: 200, autocomplete: 'off' }),
+/** @param {boolean} [autofocus] */
+const commonFields = (autofocus) => [
+  field('reason', 'Reason', 'input', { required: true, autofocus, maxlength: 200, autocomplete: 'off' }),
   field('minutes', 'Duration', 'select', {}, PERIODS.map(([value, text]) => element('option', { value }, text))),
 ]
 
@@ -53,7 +54,7 @@ export function silenceSubject(subject, done) {
   const scopes = scopesOf(subject)
   dialog(inTenant('Silence notifications', subject.tenant), [
     field('scope', 'Send no notifications for', 'select', {}, scopes.map(({ text }, value) => element('option', { value }, text))),
-    commonFields(), element('p', { class: 'note' }, EFFECT),
+    commonFields(true), element('p', { class: 'note' }, EFFECT),
   ], 'Silence', (values) => create({ tenant: subject.tenant, ...scopes[Number(values.scope)].scope }, values), done)
 }
 
