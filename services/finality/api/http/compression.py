@@ -6,14 +6,12 @@ stay as they are, so that nothing delays their parts.
 
 from __future__ import annotations
 
-import asyncio
 import gzip
 import re
 from typing import Any
 
 _MIN_BYTES = 1_024
-_MAX_INLINE_BYTES = 64_000  # A larger body is compressed on another thread.
-_LEVEL = 3
+_LEVEL = 1  # Compression runs on the server's event loop, so it must be fast.
 _TEXT = re.compile(rb"text/|application/[\w.+-]*json")
 _GZIP = re.compile(rb"(?:^|,)\s*gzip\s*(?:;\s*q=(?:1|0\.0*[1-9])[.0-9]*\s*)?(?:,|$)", re.IGNORECASE)
 
@@ -39,7 +37,7 @@ class Compressing:
             if held:
                 start = held.pop()
                 if is_accepted and not message.get("more_body"):
-                    message = {**message, "body": await _compressed(message["body"])}
+                    message = {**message, "body": gzip.compress(message["body"], _LEVEL)}
                     start["headers"] = [header for header in start["headers"] if header[0] != b"content-length"]
                     start["headers"] += [
                         (b"content-encoding", b"gzip"),
@@ -56,9 +54,3 @@ def _is_compressible(headers: dict[bytes, bytes]) -> bool:
     is_large = int(headers.get(b"content-length", 0)) >= _MIN_BYTES
     is_fixed = b"content-encoding" in headers or b"etag" in headers
     return is_large and not is_fixed and _TEXT.match(headers.get(b"content-type", b"")) is not None
-
-
-async def _compressed(body: bytes) -> bytes:
-    if len(body) <= _MAX_INLINE_BYTES:
-        return gzip.compress(body, _LEVEL)
-    return await asyncio.to_thread(gzip.compress, body, _LEVEL)
