@@ -45,7 +45,8 @@ def test_the_records_around_a_huge_line_are_read(tmp_path):
     file = tmp_path / "events.json"
     file.write_text("\n".join([json.dumps(EVENT), "x" * 2 * LIMIT, json.dumps(EVENT)]))
     records = FileRecords([file])
-    assert (len(list(records)), records.refused) == (2, {"TOO_LARGE": 1})
+    assert len(list(records)) == 2
+    assert records.refused == {"TOO_LARGE": 1}
 
 
 def test_an_array_in_one_line_may_be_longer_than_a_record(tmp_path):

@@ -76,7 +76,8 @@ def test_the_list_counts_the_series_of_a_storm_and_not_its_alerts(site):
     listing = Listing()
     listing.take(site.case.kept.notes, site.case.wall_ns())
     (row,) = [row for row in map(alert_row, listing.alerts(site.case.now)) if not row["merged_into"]]
-    assert (row["title"], row["jobs"]) == ("240 jobs of default have failed", 240)
+    assert row["title"] == "240 jobs of default have failed"
+    assert row["jobs"] == 240
 
 
 def test_reading_a_storm_walks_its_misses_only_a_few_times(site):
