@@ -19,8 +19,8 @@ UPGRADE_PAGE = ROOT / "docs/operate/UPGRADE.md"
 # Each key is a path in the record, such as ("commands", "jobs list", "--limit"). Its value is the text with which the
 # upgrade page names the removal.
 REMOVED_ON_PURPOSE = {
-    ("commands", "jobs rebuild"): "`finality jobs rebuild`",
-    ("commands", "setup redis-users", "--serve"): "`finality setup redis-users` takes neither `--serve`",
+    ("commands", "jobs rebuild"): "`jobs rebuild`",
+    ("commands", "setup redis-users", "--serve"): "`setup redis-users` takes neither `--serve`",
     ("settings", "manual", "outputs.job_table"): "the settings `outputs.job_table` and",
     ("settings", "manual", "outputs.job_table_rows"): "`outputs.job_table_rows`",
 }

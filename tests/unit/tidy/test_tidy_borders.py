@@ -212,6 +212,7 @@ TESTS_MAY_THREAD = (
     "tests/bench/bench_delays.py",  # Failures are reported while a load runs.
     "tests/bench/bench_index.py",  # Two builds work at once, so that a busy machine slows both alike.
     "tests/containers/",
+    "tests/dashboard/test_failover_in_browser.py",  # The browser watches while the test kills a site.
     "tests/promises/",
     "tests/serve/",
     "tests/systems/game_day/",
