@@ -39,7 +39,7 @@ def why_nothing_is_certified(documents: Sequence[Mapping[str, Any]]) -> str:
     """Return the state of the active site if that keeps it from certifying outcomes, or else ""."""
     for document in documents:
         is_working = document["role"] != "active" or _is_denied(document)
-        if not is_working and (document["unreachable"] or (document["quorum"] and _missing_quorum(document))):
+        if not is_working and (document["unreachable"] or (document.get("quorum") and _missing_quorum(document))):
             return active_verdict(document).text
     return ""
 

@@ -1,14 +1,11 @@
-"""Lists only the open job alerts that one page shows. A storm has thousands, and most of them are merged into a few."""
+"""Selects the open job alerts that one page shows. A storm has thousands, and most of them are merged into a few."""
 
 from __future__ import annotations
 
 from typing import NamedTuple
 
-from finality.api.backend.backend import Backend
-from finality.api.declarations.alerts import ListedAlert
-from finality.api.operations.alerts import alert_document
-from finality.api.operations.caller import Caller, requires
 from finality.features.alerts.alert_state import StoredAlert
+from finality.features.alerts.listing import Listed
 
 
 class AlertSelection(NamedTuple):
@@ -35,16 +32,13 @@ class AlertSelection(NamedTuple):
         is_own = alert.series == self.series if alert.series else alert.contract == self.contract
         return not (self.series or self.contract) or is_own or self.series in alert.affected
 
-
-@requires("reader")
-def select_job_alerts(caller: Caller, backend: Backend, selection: AlertSelection) -> list[ListedAlert]:
-    """Return the caller's matching open alerts, newest first."""
-    rows = [row for row in backend.notes.listing.alerts(backend.now_ms()) if caller.sees(row.alert.tenant)]
-    matching = [row.alert for row in rows if selection.takes(row.alert)]
-    wanted = {alert.id for alert in matching}
-    if selection.series or selection.contract:
-        wanted.update(map(_merged_into, matching))
-    return [alert_document(backend, row) for row in rows if row.alert.id in wanted]
+    def among(self, rows: list[Listed]) -> list[Listed]:
+        """Return the selected alerts, in the same order."""
+        matching = [row.alert for row in rows if self.takes(row.alert)]
+        wanted = {alert.id for alert in matching}
+        if self.series or self.contract:
+            wanted.update(map(_merged_into, matching))
+        return [row for row in rows if row.alert.id in wanted]
 
 
 def _merged_into(alert: StoredAlert) -> str:

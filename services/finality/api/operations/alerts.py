@@ -16,6 +16,7 @@ from finality.api.declarations.jobs import unknown_job_text
 from finality.api.documents import Acknowledged
 from finality.api.documents.alerts import UncheckedRun
 from finality.api.http.timestamps import time_of_ms
+from finality.api.operations.alert_selection import AlertSelection
 from finality.api.operations.caller import Caller, implements, requires
 from finality.api.operations.jobs import find_run
 from finality.api.operations.series import EDITING
@@ -68,10 +69,10 @@ def alert_document(backend: Backend, row: Listed) -> ListedAlert:
 
 
 @implements(declared.list_job_alerts)
-def list_job_alerts(caller: Caller, backend: Backend) -> list[ListedAlert]:
-    """Return the caller's open job alerts, newest first."""
-    rows = backend.notes.listing.alerts(backend.now_ms())
-    return [alert_document(backend, row) for row in rows if caller.sees(row.alert.tenant)]
+def list_job_alerts(caller: Caller, backend: Backend, *, selection: AlertSelection | None = None) -> list[ListedAlert]:
+    """Return the caller's open job alerts, or only the selected ones, newest first."""
+    rows = [row for row in backend.notes.listing.alerts(backend.now_ms()) if caller.sees(row.alert.tenant)]
+    return [alert_document(backend, row) for row in (rows if selection is None else selection.among(rows))]
 
 
 @requires("reader")

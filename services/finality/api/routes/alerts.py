@@ -20,7 +20,7 @@ from finality.api.http.auth_guard import caller_of, doorkeeper
 from finality.api.http.error_responses import may_answer
 from finality.api.http.options_method import with_options
 from finality.api.operations import alerts as operations
-from finality.api.operations.alert_selection import AlertSelection, select_job_alerts
+from finality.api.operations.alert_selection import AlertSelection
 from finality.api.routes.jobs import Word
 from finality.core.contracts.glob import literal_pattern
 from finality.core.errors import UsageError
@@ -59,7 +59,7 @@ def job_alert_routes(backend: Backend, access: Access) -> Router:
         if ended:
             return list(map(_job_alert, operations.list_ended_alerts(caller, backend, alert)))
         selection = AlertSelection(alert, incident, tenant, series, contract, merged)
-        found = list(map(_job_alert, select_job_alerts(caller, backend, selection)))
+        found = list(map(_job_alert, operations.list_job_alerts(caller, backend, selection=selection)))
         if alert and found and found[0].cause == "NOT_JUDGED":
             found[0].unchecked_runs = operations.list_unchecked_runs(caller, backend, alert)
         return found
