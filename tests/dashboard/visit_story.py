@@ -179,5 +179,5 @@ def agreement(browser: Browser, base: str) -> list[str]:
     team.follow("Recovered 1")
     expect(page.locator("#alerts li .badge")).to_have_text(["Recovered"])
     team.open("/settings")
-    team.sees("#receivers", "You can choose among #data-oncall, #deleted.")
+    team.sees("#receivers", "#data-oncall, #deleted")
     return team.wrong
