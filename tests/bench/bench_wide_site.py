@@ -13,8 +13,10 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from itertools import batched
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -52,8 +54,8 @@ def attempts() -> list[Table]:
     rows = []
     with _sources() as (folder, sources):
         for name, source in sources.items():
-            few, many = (_measured(source, "attempts", folder / f"{name}-{size}", size) for size in (_FEW, _MANY))
-            for part, few_s, many_s in zip(("fold", "index"), few, many, strict=True):
+            times_s = _measured(source, "attempts", folder / name, _MANY)
+            for part, (few_s, many_s) in zip(("fold", "index"), batched(times_s, 2, strict=True), strict=True):
                 note = f"{many_s / few_s:.1f} times the {few_s:.2f} s of {_FEW} attempts"
                 rows.append(Row(f"{part}, {name}", many_s, "s", note=note))
     return [Table(f"The CPU time of one run with {_MANY:,} attempts", rows)]
@@ -83,6 +85,19 @@ def _cpu_s(work: Any, *arguments: object) -> tuple[float, Any]:
     return time.process_time() - began_s, result
 
 
+def _side_by_side(work: Callable[[int], object], many: int) -> list[float]:
+    """Return the CPU time for few and for many attempts. They run together, because the machine's speed varies."""
+
+    def mean_s(sizes: list[int]) -> float:
+        began_s = time.thread_time()
+        for size in sizes:
+            work(size)
+        return (time.thread_time() - began_s) / len(sizes)
+
+    with ThreadPoolExecutor(2) as pool:
+        return list(pool.map(mean_s, [[_FEW] * (many // _FEW), [many]]))
+
+
 def _work(work: str, file: Path, size: int) -> list[float]:
     """Measure in this process. The release lacks today's workloads, so those are loaded by their paths."""
     from finality.features.contracts.preview import preview
@@ -92,8 +107,10 @@ def _work(work: str, file: Path, size: int) -> list[float]:
 
     if work == "attempts":
         run = runpy.run_path(str(_SUPPORT / "many_attempts.py"))
-        fold_s, entries = _cpu_s(run["fold_attempts"], size)
-        return [fold_s, _cpu_s(run["index_entries"], file, entries)[0]]
+        entries = {}
+        fold_s = _side_by_side(lambda attempts: entries.update({attempts: run["fold_attempts"](attempts)}), size)
+        unused = [file.with_name(f"{file.name}-{number}") for number in range(size // _FEW + 1)]
+        return [*fold_s, *_side_by_side(lambda attempts: run["index_entries"](unused.pop(), entries[attempts]), size)]
     site = runpy.run_path(str(_SUPPORT / "wide_site.py"))
     if work == "build":
         return [_cpu_s(site["build_index"], file, size)[0]]
