@@ -10,7 +10,7 @@ import pytest
 from bench import run
 from bench.bench_copy import copy_ratios
 from bench.bench_ratios import Ratio, document, ratio_lines, ratio_of
-from bench.bench_rounds import BARE, INGEST, MINIMAL, RECONCILER, SAME, TABLE, TOPICS, Rounds
+from bench.bench_rounds import BARE, INGEST, MINIMAL, RECONCILER, SAME, TOPICS, Rounds
 from bench.bench_rows import Table
 from bench.bench_site import Spent
 from bench.keep_speed import too_slow
@@ -19,10 +19,10 @@ EVENTS = 1_000
 
 
 def line_rounds() -> Rounds:
-    """Three rounds: the line costs 10 + 20 + 30 + 40 µs an event, and less in the last one."""
+    """Three rounds: the line costs 10 + 20 + 70 µs an event, and less in the last one."""
     rounds = Rounds(EVENTS)
     for part in (1.0, 1.0, 0.5):
-        for name, micros in ((INGEST, 10), (RECONCILER, 20), (TOPICS, 30), (TABLE, 40), (BARE, 5)):
+        for name, micros in ((INGEST, 10), (RECONCILER, 20), (TOPICS, 70), (BARE, 5)):
             rounds.add(name, Spent(part * micros * EVENTS / 1e6, 1.0))
     for minimal, same in ((40, 60), (20, 20), (10, 80)):
         rounds.add(MINIMAL, Spent(minimal * EVENTS / 1e6, 1.0))
@@ -54,15 +54,15 @@ def test_pipeline_cost_is_the_sum_of_its_services() -> None:
 def test_cold_ratios_include_startup_of_each_process() -> None:
     found = {ratio.name: ratio.rounds for ratio in line_rounds().ratios()}
     assert found["reconciler_to_streams"] == pytest.approx([2.0, 2.0, 50 / 15])
-    assert found["line_to_same_work"] == pytest.approx([70 / 120, 70 / 120, 70 / 70])
+    assert found["line_to_same_work"] == pytest.approx([70 / 115, 70 / 115, 70 / 65])
 
 
 def test_without_a_compiler_there_are_no_ratios() -> None:
     rounds = Rounds(EVENTS)
-    for name in (INGEST, RECONCILER, TOPICS, TABLE, BARE):
+    for name in (INGEST, RECONCILER, TOPICS, BARE):
         rounds.add(name, Spent(1.0, 1.0))
     assert rounds.ratios() == []
-    assert len(rounds.rows()) == 5
+    assert len(rounds.rows()) == 4
 
 
 def test_document_reports_median_and_spread() -> None:
