@@ -63,4 +63,18 @@ def drill_report(browser: Browser, base: str) -> list[str]:
     return visitor.wrong
 
 
-VISITS = (after_failover, through_failover, drill_report)
+def without_redis(browser: Browser, base: str) -> list[str]:
+    """The only site certifies nothing, so its page leads with that, and the list of runs warns."""
+    visitor = Principal(browser, base)
+    page = visitor.page
+    visitor.open("/sites")
+    expect(page.locator("#content > :first-child")).to_contain_text("primary is the active site, but")
+    expect(page.locator("main")).not_to_contain_text("No system alert is open")
+    visitor.look_in_all_views("sites-without-redis")
+    visitor.open("/jobs")
+    expect(page.locator("#stale")).to_contain_text("primary is the active site, but")
+    visitor.look_in_all_views("runs-without-redis")
+    return visitor.wrong
+
+
+VISITS = (after_failover, through_failover, drill_report, without_redis)
