@@ -62,6 +62,8 @@ def _queries(ids):
         Case("GET /contracts/search", "reader", FILTERED),
         Case("GET /series/deleted", "reader", PUBLIC),
         Case("GET /tenants", "reader", FILTERED),
+        Case("GET /delay", "reader", PUBLIC),
+        Case("GET /report/contract?tenant=acme&contract=payroll", "reader", FILTERED),
         Case("GET /features", "reader", PUBLIC),
         Case("GET /receivers", "operator", FILTERED),
         Case("GET /tokens", "admin", FILTERED),
