@@ -168,11 +168,11 @@ def redis_users(
         raise UsageError(f"{passwords}: each line must have the form 'VOTER PASSWORD'")
     handle = open_site(context_of(ctx), site)
     names = vote_store_names(handle)
-    known = handle.context.site(site).voters
-    if unknown := [name for name, _ in rows if name not in (*known, *READERS)]:
-        raise UsageError(f"{passwords}: {unknown[0]!r} is not in sites.{site}.voters; add it there, or delete its line")
-    voters = {name: password for name, password in rows if name in known}
-    readers = {name: password for name, password in rows if name not in known}
+    voters = dict(rows)
+    free = voters.keys() - set(handle.context.site(site).voters)  # A voter may have the name of another user.
+    if "projector" in free:  # It would otherwise get the rights of a voter.
+        raise UsageError(f"{passwords}: the projector needs no Redis user; delete its line")
+    readers = {name: voters.pop(name) for name in READERS if name in free}
     lines = acl_lines(names, site, voters, reads_time=True)
     lines += [reader_line(names, site, name, password) for name, password in readers.items()]
     if FAILOVER_USER in readers or handle.context.failover.is_on:

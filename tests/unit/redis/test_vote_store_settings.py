@@ -121,9 +121,9 @@ def test_reader_acl_allows_status_and_failover_reads_but_no_writes(monkeypatch, 
     assert reader.writes == ()
 
 
-def test_a_name_that_is_no_voter_gets_no_right_to_vote(monkeypatch, tmp_path):
+def test_the_projector_gets_no_right_to_vote(monkeypatch, tmp_path):
     (tmp_path / "users").write_text("projector one\nreader two\n")
     for name in ("context_of", "open_site", "vote_store_names"):
         monkeypatch.setattr(setup, name, MagicMock())
-    with pytest.raises(UsageError, match=r"'projector' is not in sites\.primary\.voters; add it there, or delete"):
+    with pytest.raises(UsageError, match="the projector needs no Redis user; delete its line"):
         setup.redis_users(None, tmp_path / "users")
