@@ -28,7 +28,7 @@ def test_every_new_route_checks_the_role_and_the_tenant(teams):
         def send(case, token):
             method, path = case.request
             headers = {"Authorization": f"Bearer {token}"} if token else {}
-            path = path.format(key=ids["job"], ident=second)
+            path = path.format(key=ids["job"], ident=second, source="canonical")
             return http.request(method, path, json=msgspec.to_builtins(case.body), headers=headers)
 
         for case in route_cases(ids):

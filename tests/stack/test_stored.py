@@ -288,6 +288,10 @@ def comparable(name: str, document: dict[str, Any], sample: Sample) -> dict[str,
     elif name == "alerts.json":
         for alert in document["alerts"]:
             del alert["silence"]  # The sample's silence covers every alert on Saturday nights.
+    elif name == "jobs.json":  # Whether a cache or the log has given the answer depends on which services run.
+        del document["read_model"]["trouble"]
+        for partition in document["read_model"]["partitions"]:
+            del partition["true_to"]
     elif name == "report.json":
         # A new report has its own time and a later position in the log. `verify --report` checks the stored ones.
         for key in ("made", "positions", "checksum"):
