@@ -117,5 +117,5 @@ def replay(
 
 
 def _document(letter: operations.ListedDeadLetter) -> dict[str, object]:
-    """Return a dead letter for JSON output, without the fields that only restate others for display."""
-    return {name: value for name, value in letter.items() if name not in ("origin", "commands")}
+    """Return a dead letter for JSON output, without the fields that only serve a display."""
+    return {name: value for name, value in letter.items() if name not in ("origin", "commands", "correction")}
