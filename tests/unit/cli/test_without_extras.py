@@ -23,9 +23,10 @@ PROGRAM = f"""
 import sys
 sys.modules.update(dict.fromkeys({EXTRAS!r}))
 from importlib import import_module
-from finality.cli.main import COMMANDS, command_line
-for name, _ in COMMANDS.values():
-    import_module("finality.cli." + name)
+from finality.cli.command_table import COMMANDS
+from finality.cli.main import command_line
+for command in COMMANDS.values():
+    import_module("finality.cli." + command.module)
 command_line()(["run", "scaler", "--help"])
 """
 
