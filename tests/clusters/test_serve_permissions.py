@@ -38,7 +38,7 @@ def test_one_user_is_enough_for_both_roles_and_a_narrower_one_is_rejected(secure
         primary = serve("serve", "primary", redis.url, f'username = "{lines[1].split()[1]}", password = "a-password"')
         dr = serve("serve", "dr")
         primary.runs("ingest", "reconciler", *ALWAYS)
-        dr.runs("copier", "standby", *ALWAYS)
+        dr.runs("copier", "standby", "ingest", "ingest from primary", *ALWAYS)
         primary.send(JOB, "FAILED")
         dr.shows(JOB, "VIOLATED")
         admin = redis.admin()

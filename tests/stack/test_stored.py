@@ -288,6 +288,9 @@ def comparable(name: str, document: dict[str, Any], sample: Sample) -> dict[str,
     elif name == "alerts.json":
         for alert in document["alerts"]:
             del alert["silence"]  # The sample's silence covers every alert on Saturday nights.
+    elif name == "dead-letters.json":  # A rejected canonical event now shows the job that it names.
+        for letter in [letter for letter in document[LISTS[name][0]] if not letter["job"]]:
+            del letter["job"]
     elif name == "jobs.json":  # Whether a cache or the log has given the answer depends on which services run.
         del document["read_model"]["trouble"]
         for partition in document["read_model"]["partitions"]:
