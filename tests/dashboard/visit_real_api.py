@@ -82,7 +82,7 @@ def whole(browser: Browser, base: str) -> list[str]:
         "jobs": ("/jobs", "borg"),
         "job": (RANKING, "0.907"),
         "causes": ("/causes", "Analyse"),
-        "sites": ("/sites", "did you mean SUCCEEDED?"),
+        "sites": ("/sites", "is a standby"),
         "fleets": ("/fleets", "trainers"),
         "drills": ("/drills", "quick"),
         "contracts": ("/contracts", "runTime at most 1h"),
@@ -91,6 +91,7 @@ def whole(browser: Browser, base: str) -> list[str]:
         "settings": ("/settings", "Receivers"),
     }
     assert [path for path, _ in shown.values()] == [path for path in PAGES if path != SERIES]
+    shown["rejected"] = ("/rejected", "did you mean SUCCEEDED?")
     found = []
     for width, scheme, _ in SCREENS:
         visitor = Principal(browser, base, width, scheme)
