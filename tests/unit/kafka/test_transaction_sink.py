@@ -25,6 +25,7 @@ class Broker:
         self.words: queue.Queue[str] = queue.Queue()
         self.held: list[int] = []
         self.transactions: list[list[int]] = []
+        self.queued_bytes = [0]  # between one flush and the next
         self.commits = self.dropped = 0
 
     def tail(self) -> int:
@@ -46,6 +47,10 @@ class Producer:
     def produce(self, topic, value, key, partition, callback, on_delivery, timestamp, headers) -> None:
         assert isinstance(headers, list), "the client takes nothing else"
         self._batch.append(int(value))
+        self._broker.queued_bytes[-1] += len(value)
+
+    def flush(self, timeout: float) -> None:
+        self._broker.queued_bytes.append(0)
 
     def commit_transaction(self, timeout: float) -> None:
         self._broker.commits += 1
@@ -166,3 +171,16 @@ def test_an_idle_sink_drops_its_producer_and_later_continues_at_the_tail(broker:
     assert sink.trouble == ""
     link.close()
     assert not sink.ready
+
+
+def test_a_large_transaction_never_queues_more_than_one_request(broker: Broker) -> None:
+    """librdkafka would take a whole core while a second request waits."""
+    sink = sink_of(broker, 1)
+    said(sink)
+    broker.words.put("ok")
+    sink.submit([Out(place, None, b"%3000d" % place, ()) for place in range(1, 1_001)])
+    assert said(sink) == [SinkReport(1_000, False)]
+    assert broker.transactions == [list(range(1, 1_001))]
+    assert sum(broker.queued_bytes) == 3_000_000
+    assert 500_000 < max(broker.queued_bytes) < 1_000_000
+    sink.close()

@@ -44,6 +44,8 @@ from finality.kafka.client.errors import translate
 _INIT_S = 30.0
 _BACKOFF_S = (0.1, 0.3, 1.0, 3.0)
 _TOGETHER = 2_000  # A transaction takes no further batch after this many records.
+_REQUEST_BYTES = 900_000  # librdkafka puts at most a million bytes of a partition into one request.
+_HEADER_BYTES = 400  # an allowance for a record's headers, which is cheaper than measuring them
 
 
 class _Attempt:
@@ -224,8 +226,6 @@ class KafkaTransactionSink:
                 "compression.type": "lz4",
                 "linger.ms": 1_000,  # A commit flushes immediately.
                 "message.max.bytes": self._max_bytes,
-                "queue.buffering.max.messages": 1_000_000,
-                "queue.buffering.max.kbytes": 1_048_576,
             },
         )
         try:
@@ -238,21 +238,27 @@ class KafkaTransactionSink:
             producer.purge()  # T4: dropped, never closed
 
     def _commit(self, producer: Producer, records: Iterable[Out]) -> int:
-        """Write the records in one transaction, and return the position of the last one."""
+        """Write the records in one transaction, and return the position of the last one.
+
+        It queues only what fits into one request. While a second one waits for the response to the first, librdkafka's
+        thread polls without a pause, which takes a whole core if the brokers are slow or far away.
+        """
         producer.begin_transaction()
         produce = producer.produce
         topic = self._topic
         partition = self._partition
         place = -1
+        queued_bytes = 0
         for record in records:
+            key = record.key
+            value = record.value
+            size = len(value or b"") + 2 * len(key or b"") + _HEADER_BYTES  # A header may repeat the key.
+            queued_bytes += size
+            if queued_bytes > _REQUEST_BYTES:
+                producer.flush(self._deadline_s * 2)
+                queued_bytes = size
             headers = record.headers if type(record.headers) is list else list(record.headers)
-            while True:
-                try:
-                    # Positional arguments are faster.
-                    produce(topic, record.value, record.key, partition, None, None, 0, headers)
-                    break
-                except BufferError:
-                    producer.poll(0.05)
+            produce(topic, value, key, partition, None, None, 0, headers)  # Positional arguments are faster.
             place = record.place
         producer.commit_transaction(self._deadline_s * 2)
         return place
