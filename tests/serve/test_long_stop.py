@@ -93,7 +93,7 @@ def test_a_site_starts_again_after_eight_days(serve, stack1, tmp_path):
     third = serve(config)
     third.send(JOB + "unsaved", "FAILED")  # The producer repeats an event whose outcome was certified.
     third.send(JOB + "unsaved-open", "SUCCEEDED")
-    third.shows(JOB + "unsaved-open", "SATISFIED")
+    third.shows(JOB + "unsaved-open", "UNPROVEN")  # Its ending has no time, so a lost report may be the later one.
     third.shows(JOB + "unsaved", "VIOLATED")
     until(lambda: consumer.jobs()["unsaved-open"], "the last outcome")
     entries = Counter(job for _, _, job in set(consumer.outcomes()))  # Consumers drop repeats by index.

@@ -6,6 +6,7 @@ from functools import partial
 from typing import Any
 
 from finality.core.log.commands import CommandRecord
+from finality.core.log.ticks import EVERY_SOURCE
 from finality.kafka.client.group_reader import progress_of
 from finality.kafka.client.read_to_end import start_offsets
 from finality.kafka.recover_source_offsets import offset_behind
@@ -40,11 +41,14 @@ def close_gap(site: OpenSite, source: str, partition: int) -> dict[str, Any]:
     The lost offsets run from `since` to just before `upto`. Raises `UsageError` for a source or partition that does not
     exist.
     """
-    return record_gap(site, *_gap_of(site, site.names.raw(source), partition))
+    return record_gap(site, *_gap_of(site, site.names.raw(source), partition), EVERY_SOURCE)
 
 
-def record_gap(site: OpenSite, gap: dict[str, Any], topic_id: str) -> dict[str, Any]:
-    """Append the command that accepts the loss of a range of source offsets, unless the range is empty."""
+def record_gap(site: OpenSite, gap: dict[str, Any], topic_id: str, scope: str) -> dict[str, Any]:
+    """Append the command that accepts the loss of a range of source offsets, unless the range is empty.
+
+    `scope` covers the jobs whose reports the topic can hold, as in a tick. It is "" if no Source reads the topic.
+    """
     partition = gap["partition"]
     since = gap["since"]
     upto = gap["upto"]
@@ -56,6 +60,7 @@ def record_gap(site: OpenSite, gap: dict[str, Any], topic_id: str) -> dict[str, 
             epoch=epoch,
             number=number,
             op="gap",
+            job=scope,
             partition=partition,
             since=since,
             topic=topic_id,

@@ -59,7 +59,7 @@ def test_retention_gap_is_recorded_in_the_log_and_ingest_resumes(case: Callable[
     third = len(rows) // 3
     lost = [row for row, place in zip(rows, part, strict=True) if place == 0][part[:third].count(0) :][:20]
     kept = Workload([row for row in rows if row not in lost])
-    here = case(log_time="events")
+    here = case(log_time="events", fold_version=6)  # Under version 7, the outcomes depend on when the command arrives.
     load = here.raw_load(everything, each=third)
     load.step()
     here.flush()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import quote, unquote
 
 import msgspec
@@ -18,6 +18,17 @@ from finality.core.records import Coordinate
 
 if TYPE_CHECKING:
     from finality.core.jobs.state import State
+
+
+class Loss(NamedTuple):
+    """The last loss of reports.
+
+    `last_index` is that of the last entry before input was lost. `until` is the time of the first tick after the loss,
+    and 0 until that tick.
+    """
+
+    last_index: int
+    until: int
 
 
 def export_header(state: State) -> bytes:
@@ -80,6 +91,8 @@ def export_item(state: State, key: str) -> list[Any] | None:
         value = state.timeline.row()
     elif kind == "g":
         value = [list(state.behind), *map(str, state.gap)] if state.behind or state.gap[1] else None
+    elif kind == "x":
+        value = None if state.loss is None else [state.loss.last_index, str(state.loss.until)]
     elif kind == "r":
         value = state.requests.row(rest)
     elif kind == "w":
@@ -115,6 +128,8 @@ def import_item(state: State, key: str, row: list[Any]) -> None:
         state.timeline.restore(row)
     elif kind == "g":
         state.behind, state.gap = tuple(row[0]), (int(row[1]), int(row[2]))
+    elif kind == "x":
+        state.loss = Loss(row[0], int(row[1]))
     elif kind == "r":
         state.requests.restore(rest, row)
     elif kind == "w":

@@ -42,8 +42,9 @@ class CommandRecord(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unkn
     - rollout: `document`, `upto` (percent), `job` (its plan)
     - rollout-end: `tenant`, `name`, `job` (the reason)
 
-    Fold version 7 adds this one:
+    Fold version 7 adds these:
 
+    - gap: `job` (the scope of the jobs whose reports the topic can hold, as in a tick)
     - rename: `tenant`, `name` (of a series), `job` (its new name, or "" to free the name)
     """
 

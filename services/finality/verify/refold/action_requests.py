@@ -21,7 +21,7 @@ class Orders:
     def give(self, job: Job, outcome: str) -> bool:
         """Request an action, or start the backoff before one. Return False if no compensation is left to try."""
         seen = job.evidence
-        if job.is_decided or (job.is_v7 and "finality.no_action" in seen.metrics):
+        if job.is_decided or self.world.loss.affects(job) or (job.is_v7 and "finality.no_action" in seen.metrics):
             return False
         is_dated = seen.ended and seen.reason != "NEVER_BEGAN" and not job.budgets
         is_old = is_dated and seen.end is not None and self.world.is_long_ago(seen.end + job.contract.settle)

@@ -18,12 +18,15 @@ from finality.verify.refold.job_state import (
     CASCADED,
     DISPUTED,
     EXPIRED,
+    INCOMPLETE,
     LEASE_LOST,
     PASSED_GAP,
     RERUN,
+    WAS_SATISFIED,
     Job,
 )
 from finality.verify.refold.leases import lease_step
+from finality.verify.refold.lost_reports import continues, known_endings
 from finality.verify.refold.missing_reports import POSTPONEMENT, settling_time
 from finality.verify.refold.parse_events import contents_of, read_event
 from finality.verify.refold.partition_interface import World
@@ -122,10 +125,16 @@ class JobLifecycle:
             self._select_again(job, event)
             time_limits.prepare(self.world, job, event)
         slot = job.description.slot
+        endings = known_endings(job) if self.world.loss.follows(job) else []
         job.observe(event, self.world.fold_version)
         if job.loses_slot(event, self.world.fold_version) and slot not in (None, job.description.slot):
             size = -1
         review(self.world, job)
+        if endings:
+            is_satisfied = outcome_entry(self.world, job)["outcome"] == "SATISFIED"
+            is_new = before["outcome"] != "SATISFIED" and WAS_SATISFIED not in job.flags
+            if (is_satisfied and is_new) or continues(job, event, endings):
+                job.flags.add(INCOMPLETE)
         review_trial(self.world, job)
         is_news = self.world.fold_version >= 3 and not self.world.became_final_earlier(job)
         self._amend(job, before, is_news and job.description.size > size)
@@ -143,6 +152,8 @@ class JobLifecycle:
         review(world, job)
         if job.lacks_report:
             world.silence.mark(job, world.log_time)
+        if world.loss.follows(job):
+            job.flags.add(INCOMPLETE)
         self._amend(job, before, False)
 
     def _amend(self, job: Job, before: dict[str, Any], has_news: bool) -> None:

@@ -42,6 +42,8 @@ JUDGES_ATTEMPTS = 65536  # The job was first seen under fold version 5.
 OWN_LIMITS = 131072  # Its attempts have been judged under fold version 6.
 SEEN_UNDER_7 = 262144  # The job was first seen under fold version 7.
 BY_START = 524288  # Each of its unnumbered starts is an attempt.
+INCOMPLETE = 1048576  # Retention may have deleted some of its reports.
+WAS_SATISFIED = 2097152  # It was restored after a loss from an entry with that outcome.
 _TIMERS = {"deadline": 0, "settle": 0, "hold": 0, "lease": 0, "command": 0}
 
 
@@ -297,6 +299,7 @@ class Job:
         observed = list(observations_in(row, bool(row[15] & DELETED)))
         seen = Evidence(observed)
         seen.bounded = bool(row[15] & MANY)
+        seen.latest = int(row[11]) if row[11] else None  # After a loss, the message can have a later time.
         if row[15] & BY_START:
             seen.count_each_start()
         self._stone, self._facts = b"", (seen, Description(observed, seen))
@@ -347,6 +350,7 @@ class Job:
             "OVERDUE": BEYOND_LIMIT in self.flags and self.due > 0,
             "HISTORY": self.is_marked_history,
             "GAP_IN_REPORTS": (OPEN_IN_GAP in self.flags and self.lacks_report)
+            or (INCOMPLETE in self.flags and not seen.ended)
             or (self.is_v4 and "its report may have been lost" in [row["actual"] for row in self.findings.values()]),
         }
         return [name for name, holds in names.items() if holds]

@@ -6,6 +6,7 @@ from typing import Any, Protocol
 
 from finality.verify.refold.finished_jobs import FinishedJobs
 from finality.verify.refold.job_state import Job
+from finality.verify.refold.lost_reports import LostReports
 from finality.verify.refold.missing_reports import Silence
 from finality.verify.refold.requirements.contracts import Contract
 from finality.verify.refold.requirements.select_contract import Catalog
@@ -16,6 +17,7 @@ class World(Protocol):
 
     ticks: bool
     silence: Silence
+    loss: LostReports
     index: int
     log_time: int
     ahead: int  # how far `log_time` is ahead of the real log time, while one job has its own

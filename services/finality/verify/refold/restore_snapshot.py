@@ -9,6 +9,7 @@ from urllib.parse import unquote
 
 from finality.verify.refold.finished_jobs import IN_MEMORY, JobRow, Space
 from finality.verify.refold.job_state import Job
+from finality.verify.refold.lost_reports import LostReports
 from finality.verify.refold.missing_reports import Silence
 from finality.verify.refold.requirements.contracts import compiled
 from finality.verify.refold.state_machine import Folding
@@ -77,6 +78,8 @@ def _load_item(fold: Folding, key: str, row: list[Any]) -> None:
         _restart_timer(fold, rest, "attempt", int(row[1]))
     elif kind == "g":
         fold.silence = Silence(row)
+    elif kind == "x":
+        fold.loss = LostReports(row)
     elif kind == "t":
         fold.ageing.load(row)
     elif kind == "o":

@@ -20,6 +20,7 @@ from finality.verify.refold.hashing import ItemSum, canonical
 from finality.verify.refold.job_description import fitted
 from finality.verify.refold.job_lifecycle import JobLifecycle
 from finality.verify.refold.job_state import CLOSED, DISPUTED, STALE, Job
+from finality.verify.refold.lost_reports import LostReports
 from finality.verify.refold.missing_reports import Silence
 from finality.verify.refold.parse_events import Refused, cause_of, read_event
 from finality.verify.refold.requirements.contracts import Contract, built_in
@@ -71,6 +72,7 @@ class Folding:
         self.life = JobLifecycle(self)
         self.ageing = Ageing(self)
         self.silence = Silence()
+        self.loss = LostReports()
         self._heap: list[tuple[int, str, int]] = []
         self._waiting: set[str] = set()
         self._said: list[tuple[int, dict[str, Any], Job | None]] = []
@@ -185,6 +187,8 @@ class Folding:
                 found["error"] = self.life.take_back(entry.get("job", ""))
             elif "close" in entry:
                 found["closed"] = sum(self._close(key) for key in entry.pop("close"))
+            elif "scope" in entry:
+                self.loss.begin(entry.pop("scope"), self.open_jobs.values(), self.log_time)
             elif "rerun" in entry:
                 found = ask_for_rerun(self.life, *entry.pop("rerun"))
             self.say("control", entry | {name: item for name, item in found.items() if item}, None)
@@ -339,6 +343,7 @@ class Folding:
 
     def _tick(self, value: bytes) -> None:
         if self.ticks and (at := self.silence.tick(value, self.fold_version, self.log_time)) is not None:
+            self.loss.tick(at)
             self._advance(at)
 
     def _advance(self, log_time: int) -> None:
@@ -461,6 +466,8 @@ class Folding:
         found += self.control.items()
         if self.silence.row():
             found.append(_item("g", self.silence.row()))
+        if self.loss.row():
+            found.append(_item("x", self.loss.row()))
         if any(self.ageing.row()):
             found.append(_item("t", self.ageing.row()))
         found += [_item(f"m/{topic}/{partition}", [str(at[0]), at[1]]) for (topic, partition), at in self.marks.items()]

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import random
-from functools import partial
 
 import pytest
 
@@ -18,12 +17,13 @@ from finality.core.log.read_entries import CertifiedEntry
 from finality.core.quorum.earlier_fold import fold_of, readable
 from finality.core.quorum.replica import AcceptedBlock
 from finality.core.quorum.resume_after_input_loss import start_after_loss
-from finality.core.records import COMMAND, KIND, TICK
+from finality.core.records import COMMAND, KIND
 from finality.verify.refolded_state import RefoldedState
 from support.histories.attempted_runs import let_timers_fire
 from support.histories.drawn import HistoryOptions, build
-from support.histories.long_partition import HOUR, SECOND, START, LongPartition
-from support.histories.small_partition import JOB, Partition
+from support.histories.long_partition import SECOND, START
+from support.histories.lost_input import LosingPartition
+from support.histories.small_partition import JOB
 
 
 def fold_all(fold, records, control):
@@ -120,40 +120,19 @@ def test_a_site_that_has_not_switched_continues_after_a_loss_and_then_switches(s
 
 
 def test_a_failure_that_waits_for_its_retry_is_still_published():
-    part = LongPartition({"settle": "10s"})
+    part = LosingPartition({"settle": "10s"})
     part.event("SUCCEEDED", attempt=1, at=START)
     part.wait(1)
     part.wait(20 * SECOND)
-    saved = State.restore(part.genesis, list(part.state.items()), part.state.index)
+    part.save()
     (lost,) = part.event("FAILED", attempt=2, at=part.time)
-    real = part.state
-    entry = CertifiedEntry(real.index, real.position, 0, json.dumps(lost).encode(), b"", b"", 0, 1, 1, ())
-    tip = LogTip(b"", real.sites, real.active, fold=real.fold_version, index=real.index, position=real.position)
 
-    start = start_after_loss(part.genesis, saved, [entry], AcceptedBlock(0, tip, tip, 0, 1), ControlLog(), {})
+    part.lose_input()
 
-    part.fold = Fold(part.genesis, start.state)
     part.wait(1)
     part.wait(10 * SECOND)
     assert lost["outcome"] == "SATISFIED"
     assert part.entries[-1]["outcome"] == "VIOLATED"
-
-
-def entries_after_waiting(fold, now):
-    ticks = (json.dumps({"at": str(now + wait)}).encode() for wait in (1, HOUR, 2 * HOUR))
-    made = [entry for tick in ticks for entry in fold.step(fold.state.position + 1, TICK, None, tick, ())]
-    return [json.loads(entry.entry) for entry in made if entry.kind != "digest"]
-
-
-def rebuild(part, saved, known):
-    """Return the state that results from a saved one and all entries after the first `known`."""
-    real = part.state
-    entries = [
-        CertifiedEntry(index, real.position, 0, json.dumps(entry).encode(), b"", b"", 0, 1, 1, ())
-        for index, entry in enumerate(part.entries[known:], saved.index + 1)
-    ]
-    tip = LogTip(b"", real.sites, real.active, fold=real.fold_version, index=real.index, position=real.position)
-    return start_after_loss(part.genesis, saved, entries, AcceptedBlock(0, tip, tip, 0, 1), ControlLog(), {}).state
 
 
 def report(phase, attempt, start_s, at_s):
@@ -171,48 +150,48 @@ def report(phase, attempt, start_s, at_s):
     ],
     ids=["failure-stands", "overran-before-retry", "paused-beyond-latency", "retry-shares-its-number"],
 )
-def test_an_open_job_keeps_the_attempt_that_decides_it(limits, reports, expected):
-    part = LongPartition({"settle": "30s", "limits": limits})
-    saved = State.restore(part.genesis, list(part.state.items()), part.state.index)
-    known = len(part.entries)
+@pytest.mark.parametrize("has_loss", [False, True])
+def test_an_open_job_keeps_the_attempt_that_decides_it(limits, reports, expected, has_loss):
+    part = LosingPartition({"settle": "30s", "limits": limits})
     part.wait(reports[0][-1] * SECOND + 1)
     for fields in reports:
         part.event(**report(*fields))
-    real = part.state
-    rebuilt = rebuild(part, saved, known)
+    phase = part.state.jobs[JOB].phase
 
-    assert rebuilt.jobs[JOB].phase == real.jobs[JOB].phase
-    for state in (real, rebuilt):
-        last = entries_after_waiting(Fold(part.genesis, state), part.time)[-1]
-        assert (last.get("outcome"), last["phase"]) == expected
+    if has_loss:
+        part.lose_input()
+
+    assert part.state.jobs[JOB].phase == phase
+    let_timers_fire(part)
+    assert (part.last(JOB).get("outcome"), part.last(JOB)["phase"]) == expected
 
 
 def test_a_hung_attempt_expires_after_a_retry_has_made_up_for_an_expiry():
-    part = LongPartition({"settle": "none", "deadline": "300s"})
-    saved = State.restore(part.genesis, list(part.state.items()), part.state.index)
-    known = len(part.entries)
+    part = LosingPartition({"settle": "none", "deadline": "300s"})
     for fields in (("SKIPPED", 1, 0, 400), ("SUCCEEDED", 2, 401, 411), ("RUNNING", 3, 431, 431)):
         part.wait(START + fields[-1] * SECOND - part.time)
         part.event(**report(*fields))
     assert [entry["outcome"] for entry in part.entries if "outcome" in entry] == ["EXPIRED", "SATISFIED", "SATISFIED"]
 
-    later = entries_after_waiting(Fold(part.genesis, rebuild(part, saved, known)), part.time)
+    part.lose_input()
+    let_timers_fire(part)
 
-    assert [(entry["outcome"], entry["phase"]) for entry in later] == [("EXPIRED", "RUNNING")]
+    later = [(entry["outcome"], entry["phase"]) for entry in part.entries if "outcome" in entry][3:]
+    assert later == [("EXPIRED", "RUNNING")]
 
 
-@pytest.mark.parametrize(("saved_rows", "lost_rows", "outcome"), [("5", "0", "VIOLATED"), ("0", "5", "SATISFIED")])
+@pytest.mark.parametrize(("saved_rows", "lost_rows", "outcome"), [("5", "0", "VIOLATED"), ("0", "5", "UNPROVEN")])
 def test_an_open_job_keeps_the_metrics_of_its_last_entry(saved_rows, lost_rows, outcome):
-    part = LongPartition({"settle": "30s", "targetState": {"metrics": {"rows": ">= 1"}}})
+    part = LosingPartition({"settle": "30s", "targetState": {"metrics": {"rows": ">= 1"}}})
     part.event("RUNNING", at=START, metrics={"rows": saved_rows})
-    saved = State.restore(part.genesis, list(part.state.items()), part.state.index)
-    known = len(part.entries)
+    part.save()
     part.wait(10 * SECOND)
     part.event("SUCCEEDED", at=part.time, metrics={"rows": lost_rows})
 
-    later = entries_after_waiting(Fold(part.genesis, rebuild(part, saved, known)), part.time)
+    part.lose_input()
+    let_timers_fire(part)
 
-    assert later[-1]["outcome"] == outcome
+    assert (part.last(JOB)["outcome"], part.last(JOB)["actual"]["metrics.rows"]) == (outcome, lost_rows)
 
 
 ROWS = {"targetState": {"metrics": {"rows": ">= 1"}}}
@@ -232,7 +211,6 @@ ONE_ROW = {"metrics": {"rows": "1"}}
             "EXPIRED",
         ),
         ({}, [], [("SUCCEEDED", 0, 70, {"attempt": 1})], [("FAILED", 670, 740, {"attempt": 2})], "VIOLATED"),
-        ({"deadline": "300s", "settle": "30s"}, [], [("SUCCEEDED", 0, 400, {})], [], "EXPIRED"),
         (
             ROWS,
             [("FAILED", 0, 10, ONE_ROW | {"attempt": 1})],
@@ -258,7 +236,6 @@ ONE_ROW = {"metrics": {"rows": "1"}}
         "unnumbered-retry-succeeds",
         "unnumbered-retry-hangs",
         "numbered-retry-fails",
-        "late-ending-was-settling",
         "metric-of-an-earlier-attempt",
         "repeat-fails-after-two-successes",
     ],
@@ -271,15 +248,25 @@ def test_a_run_ends_as_it_would_have_without_the_loss(spec, saved_reports, lost_
             part.event(phase, start=START + start_s * SECOND, at=START + at_s * SECOND, **fields)
 
     for has_loss in (False, True):
-        part = LongPartition({"settle": "none"} | spec)
-        part.record = partial(Partition.record, part)  # The second implementation does not rebuild a state.
+        part = LosingPartition({"settle": "none"} | spec)
         receive(part, saved_reports)
-        saved = State.restore(part.genesis, list(part.state.items()), part.state.index)
-        known = len(part.entries)
+        part.save()
         receive(part, lost_reports)
         if has_loss:
-            part.fold = Fold(part.genesis, rebuild(part, saved, known))
+            part.lose_input()
         receive(part, later_reports)
         let_timers_fire(part)
 
         assert part.last(JOB)["outcome"] == outcome, has_loss
+
+
+@pytest.mark.parametrize(("fold", "outcome"), [(6, "EXPIRED"), (7, "UNPROVEN")])
+def test_a_late_success_that_was_settling_is_not_satisfied(fold, outcome):
+    part = LosingPartition({"deadline": "300s", "settle": "30s"}, fold=fold)
+    part.wait(400 * SECOND)
+    part.event("SUCCEEDED", start=START, at=part.time)
+
+    part.lose_input()
+    let_timers_fire(part)
+
+    assert part.last(JOB)["outcome"] == outcome

@@ -88,7 +88,7 @@ def with_remarks(
 ) -> Problem:
     """Add the remarks about a run, such as a failure streak, and the downstream contracts that it affects."""
     more = f" and {len(downstream) - 3} more" if len(downstream) > 3 else ""
-    lost = "a report" if run.outcome == "UNPROVEN" else "its ending"
+    lost = "a report" if run.outcome == "UNPROVEN" or run.phase in ENDED else "its ending"
     remarks = (
         _latest_attempt(run),
         "Spark reported no query, so the application may have crashed; see its log" if run.reason == NO_QUERY else "",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from finality.verify.refold.attempts.reports import is_of_rerun
 from finality.verify.refold.attempts.run import Attempt, Limit, Request
 from finality.verify.refold.attempts.times import first_known, is_before, latest, text_of
 from finality.verify.refold.job_state import Job
@@ -66,7 +67,7 @@ def _restarts(job: Job, attempt: Attempt, before: Attempt | None, request: Reque
         return False
     if request is not None:
         return request.outcome == "EXPIRED"
-    if attempt.claimed.order[0] == 2:
+    if is_of_rerun(attempt.claimed.order):
         return True
     if before is not None and before.ended:
         began = first_known(attempt.began, attempt.end)

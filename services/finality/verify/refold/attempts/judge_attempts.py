@@ -11,6 +11,7 @@ from finality.verify.refold.attempts.attempt_limits import (
 )
 from finality.verify.refold.attempts.history_field import unmet_texts
 from finality.verify.refold.attempts.list_attempts import Numbering
+from finality.verify.refold.attempts.reports import is_of_rerun
 from finality.verify.refold.attempts.run import Attempt, AttemptedRun, Limit, Request, Ruling
 from finality.verify.refold.attempts.times import earliest, first_known, is_before
 from finality.verify.refold.job_state import EXPIRED, OWN_LIMITS, Job
@@ -128,7 +129,7 @@ class _Visit:
             self.ruling.held = attempt
             self.has_missed = True
             self.has_failed = self.has_failed or stands
-            if is_late or request is not None or attempt.claimed.order[0] == 2:
+            if is_late or request is not None or is_of_rerun(attempt.claimed.order):
                 self.in_force = None
         if is_late or not is_dropped:
             self._record_miss(attempt, found)

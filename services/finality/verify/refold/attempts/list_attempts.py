@@ -12,6 +12,7 @@ from finality.verify.refold.attempts.reports import (
     VALUES,
     Report,
     Reports,
+    is_of_rerun,
     joined,
 )
 from finality.verify.refold.attempts.run import Attempt, AttemptedRun
@@ -27,7 +28,7 @@ class Numbering:
 
     def __init__(self, reports: list[Report], seen: Evidence) -> None:
         self._seen = seen
-        self._reruns = {one.number for one in reports if one.order[0] == 2}
+        self._reruns = {one.number for one in reports if is_of_rerun(one.order)}
         self._last_unnumbered = self._count_unnumbered(reports)
         self._beginnings: dict[int, int | None] = {}
         for one in reports:

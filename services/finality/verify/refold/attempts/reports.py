@@ -24,6 +24,11 @@ def kind_of(phase: str) -> int:
     return RUNNING if phase == "RUNNING" else WAITING
 
 
+def is_of_rerun(order: Order) -> bool:
+    """Return whether an order key is that of a rerun's event. A job that was restored after a loss has (2, 0, 0)."""
+    return order[0] == 2 and order[1] > 0
+
+
 def report_time(phase: str, at: int | None, start: int | None, end: int | None) -> int | None:
     """Return the time by which an event is assigned to an attempt."""
     if end is not None and kind_of(phase) in (INTERRUPTION, ENDING):

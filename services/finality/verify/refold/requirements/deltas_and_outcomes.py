@@ -92,6 +92,11 @@ def outcome_entry(world: World, job: Job, flag: int = 0) -> dict[str, Any]:
     outcome = outcome_of(job, judgement.delta, job.flags | {flag} | ({EXPIRED} if is_late else set()))
     if job.is_decided:
         outcome = outcome_of(job, judgement.delta, set() if seen.ended else {EXPIRED})
+    marks = job.marks
+    if world.loss.affects(job):
+        marks = list(dict.fromkeys([*marks, "GAP_IN_REPORTS"]))
+        if outcome == "SATISFIED":
+            outcome = "UNPROVEN"
     expected = contract.expected
     is_cut_short = job.is_v4 and outcome == "CANCELLED" and _is_cut_short(job, judgement.delta)
     is_launch_only = outcome == "UNPROVEN" and doubt_of(job) == "DETACHED"
@@ -115,7 +120,7 @@ def outcome_entry(world: World, job: Job, flag: int = 0) -> dict[str, Any]:
         "attempt_history": history_of_outcome(job, entry),
         "created": _text(seen.created),
         "end": _text(seen.end),
-        "marks": job.marks + ["CUT_SHORT"] * is_cut_short + ["LAUNCH_ONLY"] * is_launch_only,
+        "marks": marks + ["CUT_SHORT"] * is_cut_short + ["LAUNCH_ONLY"] * is_launch_only,
         "stored": str(job.stored) if job.is_v4 else "",
         "parts": len(seen.parts),
         "reason": seen.reason,
