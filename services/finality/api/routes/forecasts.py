@@ -31,7 +31,7 @@ Ask = Request[Any, Any, Any]
 _CONTRACTS_WAIT_S = 0.5  # The forecast is part of the overview, which must not wait for Kafka.
 
 
-def _earlier_versions(backend: ServedBackend) -> Callable[[Contract, str], Contract | None]:
+def _earlier_versions(backend: ServedBackend) -> Callable[[tuple[str, str], str], Contract | None]:
     """Return a lookup that reads the contracts' history at most once, and finds nothing while Kafka is unavailable."""
 
     @cache
@@ -41,7 +41,7 @@ def _earlier_versions(backend: ServedBackend) -> Callable[[Contract, str], Contr
         except DependencyError:
             return ContractHistory({})
 
-    return lambda contract, version: version_of(history().changes.get((contract.tenant, contract.name), ()), version)
+    return lambda name, version: version_of(history().changes.get(name, ()), version)
 
 
 def forecast_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:

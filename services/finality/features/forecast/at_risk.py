@@ -21,6 +21,7 @@ import msgspec
 from finality.calendar.compiled import schedule_of
 from finality.clock import rfc3339
 from finality.core.contracts.contract import Contract
+from finality.core.contracts.document import BUILT_IN
 from finality.core.contracts.quantity import parse_duration
 from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.event import ENDED, TRIGGER, UNSCHEDULED
@@ -35,9 +36,11 @@ from finality.index.read_index import IndexReader, Row
 from finality.index.runs import LATEST, StoredRun
 
 MAX_OPEN = 5_000  # jobs in one forecast; the oldest ones of each contract come first
+_MAX_EARLIER = 100  # oldest jobs of a contract that has no time limit now, because an earlier version may have had one
 _ENDING_WAIT = 60 * 10**9  # A start that arrives after its limit may be part of an import, with its ending behind it.
 _UPSTREAM_WAIT = 30 * 10**9  # The ending of an upstream run can arrive after the start of its dependant.
 _WAITING = ("", "PENDING", "UNKNOWN")
+_Name = tuple[str, str]  # of a contract, after its tenant
 _Reason = Literal["slow", "little time", "upstream late", "upstream failed"]
 HISTORY = 50  # the latest runs that count
 LEAST = 5  # With fewer runs, a job is at risk once `_NAIVE` of its time has passed.
@@ -104,13 +107,14 @@ class Forecast:
     """A forecast for the open jobs at the time `now`, in ns.
 
     An open job keeps its contract's version through an edit. `earlier_version` finds a contract's version by its hash.
+    A job whose version it does not find gets no forecast.
     """
 
     def __init__(
         self,
         jobs: IndexReader,
         now: int,
-        earlier_version: Callable[[Contract, str], Contract | None] = lambda contract, version: None,
+        earlier_version: Callable[[_Name, str], Contract | None] = lambda name, version: None,
     ) -> None:
         self._earlier_version = earlier_version
         self._jobs = jobs
@@ -122,18 +126,20 @@ class Forecast:
         self._durations: dict[tuple[str, str], Durations] = {}
 
     def at_risk(self, contracts: Iterable[Contract]) -> Iterator[tuple[Row, AtRisk]]:
-        """Yield these contracts' open jobs that are likely to be late. Jobs that are already overdue are left out."""
-        for _, risks in self.by_contract(contracts):
+        """Yield the open jobs that are likely to be late, given all applied contracts.
+
+        Jobs that are already overdue are left out. Those of a removed contract are not, because it still judges them.
+        """
+        self.use(contracts)
+        for risks in self._by_name(self._busy()).values():
             yield from risks
 
     def by_contract(self, contracts: Iterable[Contract]) -> list[tuple[Contract, Iterator[tuple[Row, AtRisk]]]]:
-        """Return each contract that has open jobs and a time limit, with a lazy iterator over its jobs at risk."""
-        contracts = list(contracts)
-        timed = [one for one in contracts if _has_time_limit(one)]
-        busy = {(kind.tenant, kind.contract) for kind, _, _ in self._jobs.open_jobs()} if timed else set()
-        timed = [one for one in timed if (one.tenant, one.name) in busy]
-        self.use(contracts)
-        return [(contract, self._risks(contract, max(1, MAX_OPEN // len(timed)))) for contract in timed]
+        """Return each of these contracts that has open jobs, with a lazy iterator over its jobs at risk."""
+        named = {(one.tenant, one.name): one for one in contracts}
+        self.use(named.values())
+        risks = self._by_name(self._busy() & named.keys()) if named else {}
+        return [(contract, risks[name]) for name, contract in named.items() if name in risks]
 
     def use(self, contracts: Iterable[Contract]) -> None:
         """Set the applied contracts, which decide whether a run counts as scheduled."""
@@ -147,14 +153,27 @@ class Forecast:
         times = _due_times(run, contract, run.began, self._fills_slot(run, contract))
         return min((time for time, _ in times), default=None)
 
-    def _risks(self, contract: Contract, limit: int) -> Iterator[tuple[Row, AtRisk]]:
-        for row in self._jobs.runs(RunQuery(contract.tenant, limit, contract=contract.name, outcomes=("",))):
+    def _busy(self) -> set[_Name]:
+        return {(kind.tenant, kind.contract) for kind, _, _ in self._jobs.open_jobs() if kind.contract != BUILT_IN}
+
+    def _by_name(self, names: set[_Name]) -> dict[_Name, Iterator[tuple[Row, AtRisk]]]:
+        applied = {(tenant, name): self._by_tenant[tenant].get(name) for tenant, name in sorted(names)}
+        timed = {name for name, contract in applied.items() if contract is not None and _has_time_limit(contract)}
+        share = MAX_OPEN // max(1, len(timed))
+        earlier_share = min(_MAX_EARLIER, MAX_OPEN // max(1, len(names - timed)))
+        return {
+            name: self._risks(name, contract, max(1, share if name in timed else earlier_share))
+            for name, contract in applied.items()
+        }
+
+    def _risks(self, name: _Name, applied: Contract | None, limit: int) -> Iterator[tuple[Row, AtRisk]]:
+        for row in self._jobs.runs(RunQuery(name[0], limit, contract=name[1], outcomes=("",))):
             run = row.run
             if run.due or IMPORTED in run.marks:
                 continue
             version = run.contract[1]
-            own = contract if version == contract.version else self._earlier_version(contract, version)
-            if risk := self._risk(run, own or contract):
+            own = applied if applied and version == applied.version else self._earlier_version(name, version)
+            if own is not None and _has_time_limit(own) and (risk := self._risk(run, own)):
                 yield row, risk
 
     def _risk(self, run: StoredRun, contract: Contract) -> AtRisk | None:
