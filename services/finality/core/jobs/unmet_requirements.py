@@ -11,7 +11,7 @@ from finality.core.event import ENDED
 from finality.core.jobs.attempts.records import Limit
 from finality.core.jobs.entry_flags import OVERDUE
 from finality.core.jobs.job import BEYOND_LIMIT, NO_TIME, Job
-from finality.core.jobs.outcome import judge, marks_of, reached_stages
+from finality.core.jobs.outcome import judge, marks_of, reached_stages, timed_since
 from finality.core.jobs.time_limits import open_limits
 
 Items = dict[str, str]
@@ -103,4 +103,6 @@ def missed_deadline(job: Job, contract: Contract, late: int) -> Missed | None:
     took = contract.deadline + late
     if job.phase in ENDED and NO_TIME not in (job.end, job.begun):
         took = job.end - job.begun
+        if job.is_v7 and took <= contract.deadline:
+            took = job.end - timed_since(job)
     return Missed(f"<= {format_duration(contract.deadline)}", format_duration(took))

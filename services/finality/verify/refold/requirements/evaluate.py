@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from finality.core.cel import Facts
+from finality.verify.refold.attempts.times import earliest
 from finality.verify.refold.job_state import CASCADED, EXPIRED, LEASE_LOST, OWN_LIMITS, Job
 from finality.verify.refold.merge_events import Evidence
 from finality.verify.refold.requirements.contracts import Contract
@@ -119,6 +120,8 @@ def late_judgement(job: Job, found: Judgement, late: int) -> tuple[dict[str, str
     took = limit + late
     if seen.ended and seen.end is not None and job.begun is not None:
         took = seen.end - job.begun
+        if job.is_v7 and took <= limit and _lacks_origin(job):
+            took = _since_first_sign(job) or 0
     actual = {**found.actual, "deadline": short_time(took)}
     delta = dict(sorted({**found.delta, "deadline": "UNMET"}.items()))
     return {**contract.expected, "deadline": "<= " + short_time(limit)}, Judgement(actual, delta, found.stages)
@@ -142,7 +145,10 @@ def outcome_of(job: Job, delta: dict[str, str], flags: set[int]) -> str:
     finish = finish_of(seen) if "finishBy" in contract.expected else None
     has_finished = bool(finish) and finish_found(finish, seen.end)[1] == ""
     if job.is_v4:
-        is_bound = seen.created is None and seen.slot is None and job.restart is None
+        is_bound = _lacks_origin(job)
+        if is_bound and job.is_v7:
+            is_bound = False
+            took = _since_first_sign(job)
         has_finished |= finish == 0 and OWN_LIMITS in job.flags
         is_excused = has_finished or bool(limit and took is not None and took <= limit and not is_bound)
         has_fired = EXPIRED in flags and job.timers["deadline"] and (limit or "finishBy" in contract.expected)
@@ -159,6 +165,16 @@ def outcome_of(job: Job, delta: dict[str, str], flags: set[int]) -> str:
     is_detached = doubt_of(job) == "DETACHED"
     known = [verdict for item, verdict in delta.items() if item != "phase" or not is_detached]
     return "VIOLATED" if "UNMET" in known else "UNPROVEN"
+
+
+def _lacks_origin(job: Job) -> bool:
+    return job.evidence.created is None and job.evidence.slot is None and job.restart is None
+
+
+def _since_first_sign(job: Job) -> int | None:
+    """Return the time from the earlier of the job's earliest and stored time to its end."""
+    first = earliest(job.begun, job.stored or None)
+    return None if first is None or job.evidence.end is None else job.evidence.end - first
 
 
 def _phase(contract: Contract, seen: Evidence) -> tuple[str, str]:
