@@ -32,7 +32,8 @@ def result(spec, reports, rng):
     let_timers_fire(part)
     last = [entry for entry in part.entries if "outcome" in entry][-1]
     attempts = [
-        (one["number"], one["phase"], one.get("start"), one.get("end")) for one in last.get("attempt_history", ())
+        (one["number"], one["phase"], one.get("start"), one.get("end"), one.get("unmet"))
+        for one in last.get("attempt_history", ())
     ]
     decides = [one["number"] for one in last.get("attempt_history", ()) if one.get("decides")]
     return last["outcome"], last["phase"], last.get("start"), last.get("end"), last.get("message"), attempts, decides

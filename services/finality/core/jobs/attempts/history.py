@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from finality.core.contracts.contract import Contract
 from finality.core.contracts.quantity import format_duration
 from finality.core.jobs.attempts.judging import unmet_of
 from finality.core.jobs.attempts.records import NO_TIME, Attempt, Attempts
@@ -28,6 +29,9 @@ def history_of(state: State, job: Job, outcome: OutcomeEntry | None = None) -> t
             entry.unmet = unmet_of(outcome.actual, outcome.delta) if outcome.delta and not is_dropped else None
         elif entry.result == "SATISFIED" and job.contract.terms is not None:
             entry.result = "UNPROVEN"
+        is_still_open = attempt is attempts.listed[-1] and not attempt.has_ended
+        if job.is_v7 and is_still_open and entry.result == "EXPIRED" and entry.unmet:
+            entry.unmet = entry.unmet | _exceeded_limits(job.contract, entry.unmet)
         entries.append(entry)
     return tuple(entries)
 
@@ -35,6 +39,14 @@ def history_of(state: State, job: Job, outcome: OutcomeEntry | None = None) -> t
 def stamp_of(history: tuple[AttemptEntry, ...]) -> str:
     """Return the suffix of a delta's signature that changes with the phases and results of its attempts."""
     return "".join(f" #{one.number}:{one.phase}:{one.result}" for one in history)
+
+
+def _exceeded_limits(contract: Contract, unmet: dict[str, str]) -> dict[str, str]:
+    """Describe the time that an open attempt has used by its limits, because the time itself depends on when the
+    reports have arrived.
+    """
+    limits = {"deadline": contract.deadline, "latency": contract.latency, "runTime": contract.run_time}
+    return {item: f"> {format_duration(limit)}" for item, limit in limits.items() if limit and item in unmet}
 
 
 def _has_missed(job: Job, attempts: Attempts) -> bool:

@@ -7,6 +7,7 @@ from typing import Any
 from finality.verify.refold.attempts.run import Attempt, Ruling
 from finality.verify.refold.attempts.times import text_of
 from finality.verify.refold.job_state import BEYOND_LIMIT, Job
+from finality.verify.refold.parse_events import ENDED
 from finality.verify.refold.requirements.quantities import short_time
 
 _UNMET_ITEMS = 3
@@ -28,7 +29,7 @@ def history_of_delta(job: Job) -> list[dict[str, Any]]:
     if not (has_waited or _has_several(job, ruling)):
         return []
     deciding = ruling.shown if job.is_over else _overrun_attempt(job, ruling)
-    return [_known(_members(job, attempt, attempt is deciding)) for attempt in ruling.listed]
+    return _without_clock(job, [_known(_members(job, attempt, attempt is deciding)) for attempt in ruling.listed])
 
 
 def history_of_outcome(job: Job, entry: dict[str, Any]) -> list[dict[str, Any]]:
@@ -43,6 +44,17 @@ def history_of_outcome(job: Job, entry: dict[str, Any]) -> list[dict[str, Any]]:
             is_explained = attempt.result != "CANCELLED" or attempt.unmet
             members["unmet"] = unmet_texts(entry["actual"], entry["delta"]) if is_explained else {}
         rows.append(_known(members))
+    return _without_clock(job, rows)
+
+
+def _without_clock(job: Job, rows: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """From version 7, a last attempt that has expired without an ending shows its limits instead of the time used."""
+    if not job.is_v7 or not rows or rows[-1]["phase"] in ENDED or rows[-1].get("result") != "EXPIRED":
+        return rows
+    contract = job.contract
+    for name, limit in (("deadline", contract.deadline), ("latency", contract.latency), ("runTime", contract.run_time)):
+        if limit and name in rows[-1].get("unmet", ()):
+            rows[-1]["unmet"] = {**rows[-1]["unmet"], name: "> " + short_time(limit)}
     return rows
 
 
