@@ -15,6 +15,7 @@ from promises.observer import POLL_S
 from promises.terms import seconds
 from promises.truth import is_punctual
 
+_IN_FLIGHT_S = 2  # A report takes this long to reach the alerts, so it cannot stop a message that is sent meanwhile.
 _DAY_S = 86_400
 _AGING_S = 7 * _DAY_S
 _OUTAGE_START = re.compile(r"reports from .*? UTC")
@@ -173,7 +174,7 @@ def _has_recovered_from_first_deadline(judge, miss, alert):
     first, *further = miss.run.attempts or (None,)
     if further != [miss.attempt] or miss.attempt.ending != "hung" or first.intent is None:
         return False
-    if miss.run.terms.deadline == inf or first.arrival("end") <= alert.ended:
+    if miss.run.terms.deadline == inf or first.arrival("end") <= alert.ended - _IN_FLIGHT_S:
         return False
     return exempt("late-ending-before-retry", not judge.is_failing(replace(miss, at=first.intent.limit), alert.ended))
 

@@ -53,3 +53,26 @@ def test_fold_version_6_keeps_the_expiry():
     last = outcome_after(2 * HOUR, FIRST_REPORTS["start-only"], {"start": START, "end": START + QUARTER}, fold=6)
 
     assert (last["outcome"], last["actual"]["deadline"]) == ("EXPIRED", "15m")
+
+
+@pytest.mark.parametrize(
+    ("fold", "arrival_min", "outcomes"),
+    [
+        (7, 90, ["EXPIRED", "EXPIRED"]),
+        (7, 70, ["EXPIRED", "SATISFIED", "EXPIRED"]),
+        (6, 90, ["EXPIRED", "SATISFIED", "EXPIRED"]),
+    ],
+)
+def test_a_late_success_does_not_excuse_a_retry_that_has_hung_beyond_its_own_deadline(fold, arrival_min, outcomes):
+    part = LongPartition({"deadline": "1h", "settle": "none"}, fold=fold)
+    part.event("RUNNING", attempt=1, start=START, at=START)
+    part.wait(1)
+    part.wait(20 * MINUTE)
+    part.event("RUNNING", attempt=2, start=part.time, at=part.time)
+    part.wait(START + arrival_min * MINUTE - part.time)
+
+    part.event("SUCCEEDED", attempt=1, start=START, at=START + QUARTER)
+    part.wait(1)
+    part.wait(HOUR)
+
+    assert [entry["outcome"] for entry in part.entries if "outcome" in entry] == outcomes

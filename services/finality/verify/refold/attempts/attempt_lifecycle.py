@@ -5,7 +5,7 @@ from __future__ import annotations
 from finality.verify.refold.attempts.collect_reports import keep_reports
 from finality.verify.refold.attempts.judge_attempts import judge_attempts
 from finality.verify.refold.attempts.list_attempts import trim
-from finality.verify.refold.attempts.run import AttemptedRun, Request
+from finality.verify.refold.attempts.run import AttemptedRun, Request, Ruling
 from finality.verify.refold.job_state import BEYOND_LIMIT, EXPIRED, OWN_LIMITS, Job
 from finality.verify.refold.partition_interface import World
 from finality.verify.refold.time_limits import MINUTE
@@ -30,6 +30,8 @@ def review(world: World, job: Job) -> bool:
         run.requests.pop(run.ruling.last_number, None)
     has_restarted = run.ruling.last_restart != before.last_restart
     if has_restarted:
+        if job.is_v7 and not is_open and EXPIRED in job.flags and _hangs_in_both(before, run.ruling):
+            run.waited = max(run.waited, world.log_time)
         job.flags.discard(EXPIRED)
         judge_attempts(job, run, is_open)
     if is_open and run.ruling.is_decided:
@@ -48,6 +50,12 @@ def store_request(job: Job, outcome: str, expiry: int) -> None:
     judge_attempts(job, run, is_open=True)
     if run.ruling.last_number is not None:
         run.requests[run.ruling.last_number] = Request(outcome, expiry)
+
+
+def _hangs_in_both(before: Ruling, after: Ruling) -> bool:
+    """Whether two judgements list the same attempt last, and it has ended in neither."""
+    times = [one.since for ruling in (before, after) for one in ruling.listed[-1:] if not one.ended]
+    return len(times) == 2 and times[0] is not None and times[0] == times[1]
 
 
 def _shown_claims(job: Job) -> tuple[object, ...]:
