@@ -13,6 +13,7 @@ from finality.cli.output import AsJson, plain, show_json, show_table
 from finality.cli.target import Target, with_target
 from finality.core.errors import DependencyError, Failed
 from finality.core.plurals import counted
+from finality.formats.private_files import private
 from finality.runtime.stderr_messages import note
 
 app = typer.Typer(no_args_is_help=True, help="List, inspect and replay records that could not be processed.")
@@ -66,7 +67,8 @@ def show(
     value = base64.b64decode(letter["value"])
     if save is not None:
         try:
-            save.write_bytes(value)
+            with open(save, "wb", opener=private) as file:
+                file.write(value)
         except OSError as error:
             raise DependencyError(f"{save} cannot be written: {error.strerror}") from None
         note(f"{counted(len(value), 'byte')} written to {save}")

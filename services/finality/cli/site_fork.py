@@ -15,6 +15,7 @@ from finality.cli.output import AsJson, plain, show_json, show_table
 from finality.core.errors import DependencyError, Failed
 from finality.core.plurals import counted
 from finality.core.records import Record
+from finality.formats.private_files import private
 from finality.runtime.stderr_messages import note
 from finality.site.fork import Orphan, fork_of
 from finality.site.fork.report import ProgressLines, open_records
@@ -98,7 +99,7 @@ def _judge(report: dict[str, Any], commands: int) -> None:
 
 def _open(path: Path) -> TextIO:
     try:
-        return path.open("w", encoding="utf-8")
+        return open(path, "w", encoding="utf-8", opener=private)
     except OSError as error:
         raise DependencyError(f"{path} cannot be written: {error.strerror}") from None
 

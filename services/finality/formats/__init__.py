@@ -1,1 +1,1 @@
-"""Writes HTML and CSV that safely escape users' text, and reads the files that users write."""
+"""Writes HTML and CSV that safely escape users' text, reads the files that users write, and creates private ones."""

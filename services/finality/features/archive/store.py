@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from finality.core.errors import DependencyError, UsageError
 from finality.features.archive.bucket_tamper_check import VersionReport
+from finality.formats.private_files import private
 from finality.options import ArchiveOptions
 from finality.settings import Context
 
@@ -43,13 +44,13 @@ class FolderStore:
         self.location = str(root)
 
     def put(self, path: str, data: bytes) -> None:
-        """Write a file atomically, and sync it and its folder to disk."""
+        """Write a private file atomically, and sync it and its folder to disk."""
         target = self._root / path
         draft = target.with_name(f".{secrets.token_hex(8)}.tmp")
         with self._translated(f"write {path}"):
             target.parent.mkdir(parents=True, exist_ok=True)
             try:
-                with draft.open("wb") as file:
+                with open(draft, "wb", opener=private) as file:
                     file.write(data)
                     file.flush()
                     os.fsync(file.fileno())

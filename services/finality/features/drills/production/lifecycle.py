@@ -58,7 +58,8 @@ def conduct_real(plan: Plan, out: Path, key: Path | None, tell: Callable[[str], 
 
 def _report(plan: Plan, extent: Extent, folder: Path, tell: Callable[[str], None], key: str) -> dict[str, Any]:
     """Run the drill, and return the unsigned report. `key` is the public signing key."""
-    (folder / "raw").mkdir(parents=True)
+    folder.mkdir(0o700, parents=True)  # The report holds the records of real jobs.
+    (folder / "raw").mkdir()
     journal = Journal(folder / "raw" / "journal.ndjson", tell)
     journal.note("begin", real=True, epoch=plan.epoch)
     ground: dict[str, Any] = {
