@@ -9,15 +9,28 @@ from contextlib import suppress
 from pathlib import Path
 
 MAX_REPORTS = 1_000
+_SHARED = "/var/tmp"  # Unlike the other temporary folders, it is the same for every call, and survives a reboot.
 
 
 def default_folder() -> Path:
-    """FINALITY_SPOOL, or a folder in the user's state directory. It starts with `~` if the user has no home."""
+    """FINALITY_SPOOL, or a folder in the user's state directory, or else a private one in a shared folder."""
+    if chosen := os.environ.get("FINALITY_SPOOL"):
+        return Path(os.path.expanduser(chosen))  # Cron and systemd do not expand `~` in their settings.
     state = os.environ.get("XDG_STATE_HOME", "")
     if not os.path.isabs(state):  # The XDG specification calls a relative path invalid.
         state = os.path.expanduser("~/.local/state")
-    chosen = os.environ.get("FINALITY_SPOOL")  # Cron and systemd do not expand `~` in their settings.
-    return Path(os.path.expanduser(chosen) if chosen else Path(state, "finality", "spool"))
+    own = Path(state, "finality", "spool")
+    if _is_writable(own) or not hasattr(os, "geteuid"):
+        return own
+    return Path(_SHARED, f"finality-spool-{os.geteuid()}")
+
+
+def _is_writable(folder: Path) -> bool:
+    """Whether this user can write to the folder or create it. A path that still starts with `~` names no folder."""
+    if not folder.is_absolute():
+        return False
+    nearest = next(path for path in (folder, *folder.parents) if os.path.exists(path))
+    return os.path.isdir(nearest) and os.access(nearest, os.W_OK)
 
 
 def has_key(report: Path, keys: Iterable[str]) -> bool:
@@ -97,8 +110,11 @@ class Spool:
 
     def _check(self) -> None:
         """Reject a folder that other users can write to. They could have reports sent with this user's token."""
+        if not hasattr(os, "geteuid"):
+            return
+        is_foreign_link = self.folder.lstat().st_uid not in (0, os.geteuid())  # Its owner could redirect it later.
         status = self.folder.stat()
-        if hasattr(os, "geteuid") and (status.st_uid != os.geteuid() or status.st_mode & 0o022):
+        if is_foreign_link or status.st_uid != os.geteuid() or status.st_mode & 0o022:
             raise PermissionError(0, "other users can write to it")
 
 

@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+import os
 import time
 
 import pytest
@@ -28,6 +29,8 @@ def case(served, tmp_path, monkeypatch):
     monkeypatch.delenv("FINALITY_TOKEN", raising=False)
     monkeypatch.setenv("FINALITY_URL", served.url)
     monkeypatch.setenv("FINALITY_SPOOL", str(served.spool))
+    (tmp_path / "shared").mkdir()
+    monkeypatch.setattr("finality.features.scripts.spool._SHARED", str(tmp_path / "shared"), raising=False)
     monkeypatch.setattr("finality.features.scripts.reported_run.WAIT_S", 60)
     monkeypatch.setattr("finality.features.scripts.reported_run.retry_for", lambda *_: None)
     return served
@@ -178,3 +181,39 @@ def test_no_folder_is_named_after_an_unexpanded_home(case, tmp_path, monkeypatch
     assert arrived(case) == {("default", "backup")}
     assert list((tmp_path / "work").iterdir()) == []
     assert (tmp_path / "home").exists() == has_home
+
+
+@pytest.fixture(params=["unknown", "not a folder", "read-only"])
+def homeless(request, case, tmp_path, monkeypatch):
+    """A user without a usable home folder. The value is the spool that such a user gets."""
+    monkeypatch.setattr("pwd.getpwuid", {}.__getitem__)
+    for name in ("HOME", "FINALITY_SPOOL", "XDG_STATE_HOME"):
+        monkeypatch.delenv(name, raising=False)
+    home = tmp_path / "home"
+    if request.param == "not a folder":
+        home.touch()
+    elif request.param == "read-only":
+        home.mkdir()
+        monkeypatch.setattr(os, "access", lambda path, _: path != home)  # Root could write to it despite its mode.
+    if home.exists():
+        monkeypatch.setenv("HOME", str(home))
+    return tmp_path / "shared" / f"finality-spool-{os.geteuid()}"
+
+
+def test_a_user_without_a_home_folder_loses_no_report_in_an_outage(case, homeless, flush):
+    token = producer(case)
+    case.is_down = True
+    report("backup", token=token)
+    case.is_down = False
+    assert homeless.stat().st_mode & 0o777 == 0o700
+    assert flush(token)[0] == 0
+    assert arrived(case) == {("default", "backup")}
+
+
+def test_a_link_that_another_user_has_put_in_place_of_the_spool_is_not_followed(case, homeless, tmp_path, monkeypatch):
+    (tmp_path / "elsewhere").mkdir(0o700)
+    homeless.symlink_to(tmp_path / "elsewhere")
+    monkeypatch.setattr(type(homeless), "lstat", lambda _: os.stat_result((0, 0, 0, 0, os.geteuid() + 1, *[0] * 5)))
+    case.is_down = True
+    report("backup", token=producer(case))
+    assert list((tmp_path / "elsewhere").iterdir()) == []
