@@ -45,7 +45,7 @@ class Space:
         cluster.kubectl("-n", name, "create", "rolebinding", "r", "--role=rerun", f"--serviceaccount={name}:default")
         (folder / "token").write_text(cluster.token_of(name, "default"))
         self.access = {"url": cluster.url, "caFile": str(cluster.ca_file), "token": {"file": str(folder / "token")}}
-        self.copy = {"kubernetes": {**self.access, "copy": True}}
+        self.copy = {"kubernetes": {**self.access, "copy": True}, "scope": {"labels.namespace": [name], "name": ["*"]}}
         self.tables = f'[actions]\ntargets = ["{cluster.url}"]\n'
         kubectl = f"'{conda_programs('kubernetes-client', '1.34')}/kubectl' --kubeconfig='{cluster.kubeconfig}'"
         self.watch = f"{kubectl} --cache-dir=cache -n {name} get jobs -w --output-watch-events -o json"
@@ -160,7 +160,9 @@ def test_a_deployment_is_restarted_once_and_not_by_a_dry_run(cluster: Cluster, t
     ):
         cluster.kubectl("-n", space.name, "create", *words.split())
     action = action_of(f"kubernetes: {json.dumps({**space.access, 'restart': {'deployment': 'api'}})}")
-    order = Order("rerun", 1, ("c", "v"), "1", "ab" * 16, "a/b/c/d/e", "1", labels={"namespace": space.name})
+    order = Order(
+        "rerun", 1, ("c", "v"), "1", "ab" * 16, f"{space.name}/b/c/d/e", "1", labels={"namespace": space.name}
+    )
     options = ActionOptions(targets=(cluster.url,))
     deployment = f"/apis/apps/v1/namespaces/{space.name}/deployments/api"
     for is_rehearsal, generation in ((True, 1), (False, 2), (False, 2)):

@@ -50,12 +50,12 @@ def _check_namespace(action: Action, values: Mapping[str, str], owners: Namespac
         owner = owners.in_cluster(namespace)
     elif "labels.namespace" in action.reported_names:
         namespace = values["labels.namespace"]
-        owner = owners.by_name(namespace)
+        owner = owners.by_name(namespace) or values["tenant"]  # For other targets, the label can mean anything.
     else:
         return
-    if owner and owner != values["tenant"]:
+    if values["tenant"] != (owner or namespace):
         raise Refused(
-            f"the namespace {_quoted(namespace)} belongs to another tenant; "
+            f"the namespace {_quoted(namespace)} belongs to {'another' if owner else 'no'} tenant; "
             "list it in the action's spec.scope if the action may act there"
         )
 

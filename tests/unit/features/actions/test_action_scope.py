@@ -55,9 +55,19 @@ def test_another_tenants_namespace_is_refused_before_any_request(target, spec, n
     assert (result.ok, "belongs to another tenant" in result.answer, target.seen) == (False, True, [])
 
 
-def test_own_unowned_and_literal_namespaces_need_no_scope(target):
+@pytest.mark.parametrize("spec", [COPY, "argo: {url: 'URL'}"])
+@pytest.mark.parametrize("settings", [{}, {"enabled": True, "namespaces": ("acme",)}])
+def test_a_namespace_of_no_tenant_is_refused_before_any_request(target, spec, settings):
+    result = run(target, spec, "kube-system", **settings)
+    assert not result.ok
+    assert "list it in the action's spec.scope" in result.answer
+    assert target.seen == []
+
+
+def test_own_and_literal_namespaces_need_no_scope(target):
     assert run(target, COPY, "acme", enabled=True).ok
-    assert run(target, COPY, "batch").ok
+    assert run(target, COPY, "acme").ok
+    assert run(target, COPY, "batch", tenant="acme").ok
     assert run(target, COPY, "blue", tenants={"blue": "acme"}).ok
     assert run(target, "kubernetes: {url: 'URL', namespace: blue, copy: true}").ok
 

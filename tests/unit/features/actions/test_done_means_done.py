@@ -17,8 +17,10 @@ import pytest
 from clusters.secured import Authority
 from finality.features.actions.action_request import Order
 from finality.features.actions.http_client import Away
+from finality.features.actions.namespace_owners import NamespaceOwners
 from finality.features.actions.request_history import orders_in
 from finality.features.actions.targets import ExecutionContext, Result, carry_out
+from finality.options import KubernetesOptions
 from finality.outbound.proxy_and_tls import Route
 from finality.settings import ActionOptions
 from support.api.order_case import ExecutorCase, Killed, action_of, enqueue_request
@@ -49,7 +51,8 @@ def run(spec: str, *allowed: str, is_again: bool = False, is_rehearsal: bool = F
     order = Order(action="rerun", contract=("c", "v"), expires_after=str(300 * 10**9), **usual | fields)
     action = action_of(spec)
     options = ActionOptions(targets=tuple(url for url in allowed if "://" in url), commands=allowed)
-    return carry_out(action, ExecutionContext(options, action.spec, order, is_rehearsal, is_again))
+    owners = NamespaceOwners(KubernetesOptions(tenant=order.tenant))
+    return carry_out(action, ExecutionContext(options, action.spec, order, is_rehearsal, is_again), owners)
 
 
 @pytest.fixture

@@ -13,7 +13,9 @@ import pytest
 
 from finality.features.actions.action_request import read_order
 from finality.features.actions.http_client import Away
+from finality.features.actions.namespace_owners import NamespaceOwners
 from finality.features.actions.targets import ExecutionContext, Result, carry_out
+from finality.options import KubernetesOptions
 from finality.settings import ActionOptions
 from support.api.order_case import ExecutorCase, action_of, enqueue_request
 from support.waiting import until
@@ -37,7 +39,8 @@ def done(
     assert order is not None
     action = action_of(spec)
     options = ActionOptions(targets=(target.url,) if target is not None else (), commands=commands)
-    return carry_out(action, ExecutionContext(options, action.spec, order, **means)), ident
+    owners = NamespaceOwners(KubernetesOptions(tenant=order.tenant))
+    return carry_out(action, ExecutionContext(options, action.spec, order, **means), owners), ident
 
 
 def test_kubernetes_creates_a_job_once_and_restarts_a_deployment(target: ActionTarget, tmp_path: Path) -> None:
