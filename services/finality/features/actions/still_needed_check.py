@@ -41,10 +41,9 @@ class Question(msgspec.Struct, frozen=True):
 
 
 class _Presence(msgspec.Struct, frozen=True):
-    """The validator's heartbeat. `is_behind` means that it cannot check reruns until its index has advanced."""
+    """The validator's heartbeat."""
 
     at: int
-    is_behind: bool = False
 
 
 _Answer = Callable[[Question], str | None]
@@ -71,8 +70,8 @@ class NeedCheck:
     def reason(self, question: Question) -> str | None:
         """Return why the action request must not run, "" if it may, `WAITING`, or None while the check is pending.
 
-        If no answer arrives in time, the request may run. An operator's request may always run. No time limit applies
-        while the job index is known to be behind.
+        A rerun waits for its answer, because it could otherwise start a healthy job again. Any other request may run
+        if no answer arrives in time. An operator's request may always run.
         """
         order = question.order
         now = self._clock.wall_ns() // 10**6
@@ -90,7 +89,8 @@ class NeedCheck:
             advice = "pass ${order} on to the rerun or set 'rerun: false', and then restart the executor"
             text = f"{subject} is stopped for a day, because {UNMARKED}; {advice}"
             FAILURES.report(ITEM_SET_ASIDE, subject, text, _BLOCKED_S)
-        return "" if reason is None and now - question.asked > _TIMEOUT_MS else reason
+        has_waited_enough = not question.is_rerun and now - question.asked > _TIMEOUT_MS
+        return "" if reason is None and has_waited_enough else reason
 
     def close(self) -> None:
         """End the alerts about blocked series."""
@@ -103,14 +103,13 @@ def ask_validator(notes: Notes, question: Question, now: int) -> str | None:
 
     Return "" (the action may run) at once if no validator is running.
     """
-    if (validator := _PRESENCE.get(notes, "validator", now)) is None:
+    if _PRESENCE.get(notes, "validator", now) is None:
         return ""
     known = _QUESTIONS.get(notes, question.order.id, now)
     if known is None or known.asked != question.asked:
         _QUESTIONS.put(notes, question.order.id, question, now)
-    elif known.answer is not None:
-        return known.answer
-    return BEHIND if validator.is_behind and question.is_rerun else None
+        return None
+    return known.answer
 
 
 class Answerer:
@@ -122,28 +121,21 @@ class Answerer:
         self._clock = clock
         self._answered = -1
 
-    def step(self, is_catching_up: bool = False) -> None:
-        """Answer the executors' pending "is this action still needed?" queries, and renew the validator's heartbeat.
-
-        The heartbeat reports an index that is catching up even before a query arrives, because index failures can delay
-        the next step.
-        """
+    def step(self) -> None:
+        """Answer the executors' pending "is this action still needed?" queries, and renew the validator's heartbeat."""
         now = self._clock.wall_ns()
-        presence = _Presence(now // 10**6, self._answer_all(now) or is_catching_up)
+        self._answer_all(now)
+        presence = _Presence(now // 10**6)
         known = _PRESENCE.get(self._notes, "validator", now)
-        if known is None or abs(presence.at - known.at) > _RENEW_MS or presence.is_behind != known.is_behind:
+        if known is None or abs(presence.at - known.at) > _RENEW_MS:
             _PRESENCE.put(self._notes, "validator", presence, now)
 
-    def _answer_all(self, now: int) -> bool:
-        """Answer the pending "is this action still needed?" queries. Return True if any must wait for the job index."""
+    def _answer_all(self, now: int) -> None:
+        """Answer the pending queries, except those that must wait for the job index."""
         if (changes := _QUESTIONS.changes(self._notes)) == self._answered:
-            return False
-        is_behind = False
+            return
         waiting = {ident: row for ident, row in _QUESTIONS.all(self._notes, now).items() if row.answer is None}
         for ident, question in waiting.items():
-            if (answer := self._answer(question)) == BEHIND:
-                is_behind = True
-            elif answer is not None:
+            if (answer := self._answer(question)) not in (None, BEHIND):
                 _QUESTIONS.put(self._notes, ident, replace(question, answer=answer), now)
         self._answered = -1 if waiting else changes
-        return is_behind

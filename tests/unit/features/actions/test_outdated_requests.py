@@ -128,12 +128,30 @@ def test_a_separate_executor_queries_the_validator_and_stops_an_unmarked_series(
         )
     assert [is_done for _, is_done in case.results] == [False, False, True, True]
     assert any("the action rerun for the series acme/backup is stopped" in row.text for row in FAILURES.current())
-    unanswered = enqueue_request(case, 5)
-    executor.step()
-    assert unanswered not in orders_in(case.notes.notes, case.now)
-    case.now += 11 * 10**9
-    case.run(executor, 5)
-    assert case.results[-1] == (unanswered, True)
+
+
+def test_a_rerun_waits_for_a_validator_that_is_restarting(case):
+    executor = case.begin(need=NeedCheck(lambda asked: ask_validator(case.notes.notes, asked, case.now), case))
+    validator = Answerer(lambda _: "its run has met its contract", case.notes.notes, case)
+    validator.step()
+    ident = enqueue_request(case, 1)
+    for _ in range(9):
+        executor.step()
+        case.now += 10 * 10**9
+    assert ident not in orders_in(case.notes.notes, case.now)
+    until(lambda: case.results, "a result", lambda: (validator.step(), executor.step()))
+    assert orders_in(case.notes.notes, case.now)[ident].answer == "withdrawn, because its run has met its contract"
+
+
+@pytest.mark.parametrize(("is_rerun", "silent_s"), [(False, 11), (True, 301)])
+def test_a_request_does_not_wait_for_a_silent_validator_without_end(case, is_rerun, silent_s):
+    check = NeedCheck(lambda asked: ask_validator(case.notes.notes, asked, case.now), case)
+    Answerer(lambda _: "", case.notes.notes, case).step()
+    order = Order("rerun", 1, ("c", "v"), "1", "ab" * 16, "acme/s/i/job/1", "1")
+    question = Question(order, is_rerun, case.now // 10**6)
+    assert check.reason(question) is None
+    case.now += silent_s * 10**9
+    assert check.reason(question) == ""
 
 
 def test_the_time_to_expire_counts_from_publication_unless_the_request_is_replaced_or_from_another_site(case):
