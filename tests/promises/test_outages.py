@@ -19,6 +19,7 @@ OUTAGES = {  # the alert's group, its name in the site's status, and whether the
     "stop validator": ("primary/component/validator", "COMPONENT_STOPPED", True),
     "pause validator": ("primary/component/validator", "COMPONENT_STOPPED", True),
     "stop api": ("primary/component/api", "COMPONENT_STOPPED", False),
+    "stop projector": ("primary/component/projector", "COMPONENT_STOPPED", False),
     "pause serve": ("dr/site/primary", "SITE_SILENT", True),
     "receiver 503": ("primary/receiver/", "RECEIVER_FAILING", True),
     "url 404": ("primary/heartbeat_failing", "HEARTBEAT_FAILING", False),

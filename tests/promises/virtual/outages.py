@@ -7,7 +7,10 @@ import tempfile
 from pathlib import Path
 from types import SimpleNamespace
 
+import msgspec
+
 from finality.runtime.failure_alerts import FAILURES
+from finality.site.changes.process_reports import EVERY_S, ProcessReport
 from promises.configuration import Setup
 from promises.day import Day
 from promises.model import Fault
@@ -18,6 +21,18 @@ from promises.virtual.substitution import load_product
 BEFORE_S = 150
 OUTAGE_S = 330
 AFTER_S = 420
+
+
+def report_processes(installation, site):
+    """Publish the reports of the executor and the running projector, which virtual services do not do themselves."""
+    (projector,) = site.named("projector")
+    while True:
+        now_ms = installation.wall_ns() // 10**6
+        running = {"executor": "actions"} | ({} if projector.is_held else {"projector": "outputs"})
+        for service, section in running.items():
+            report = ProcessReport(f"{service}@host:1", site.name, now_ms, 0, "", {section: ""})
+            site.kafka.append("processes", 0, report.process.encode(), msgspec.json.encode(report), ())
+        yield installation.now() + EVERY_S
 
 
 def play(name):
@@ -48,6 +63,8 @@ def play(name):
         site.serve, start, primary = serve, site.now() + BEFORE_S, site.sites["primary"]
         for one in site.sites.values():
             one.is_quiet = False
+        if target == "projector":
+            site.spawn(report_processes(site, primary))
         site.wait(BEFORE_S)
         if kind == "receiver":
             event = {"job": f"{tenant}/cron/host/run/1", "phase": "failed"}

@@ -36,7 +36,9 @@ from finality.features.self_monitoring.monitor_liveness import (
     PRESENCES,
     Presence,
     PresenceClock,
+    expects_projector,
     missing_parts,
+    projected_partitions,
     sender_of,
     stopped,
     with_backlog,
@@ -60,7 +62,7 @@ from finality.runtime.task_thread import repeat
 from finality.settings import Context
 from finality.settings.flattened import has_actions
 from finality.settings.scrubbing import scrub, secrets_of
-from finality.site.changes.process_reports import current_reports, missing_components
+from finality.site.changes.process_reports import ProcessReport, current_reports, missing_components
 from finality.site.collector_positions import POSITIONS, position_in
 from finality.site.input_ticks import last_tick
 from finality.site.open_site import OpenSite, open_site
@@ -115,6 +117,7 @@ class Monitor:
         self._is_chosen = False  # Whether the last check chose this monitor as the sender.
         self._published: dict[tuple[str, str], MonitorProblem] = {}
         self._check_at_s = self._seconds() + _CHECK_S
+        self._projector_seen_ms = 0
         self._beat_at = 0
         self._beat_fault = ""
         self._error = ""
@@ -196,7 +199,9 @@ class Monitor:
             if is_active and self._notifier is not None:
                 found += check_log_time(site, self._now())
             with suppress(UsageError):  # An upgraded site lacks the topic or its permission until it is set up again.
-                found += check_processes(site, is_active and has_actions(self._shared.context), self._now())
+                reports = _recent_reports(site, self._now())
+                found += self._check_projector(reports, site.genesis.partitions, is_active)
+                found += check_processes(site, reports, is_active and has_actions(self._shared.context))
             if is_active and self._presence.component == "api":
                 found += self._dead_letters.check(site, self._now())
             found += check_backing(self._active)
@@ -212,6 +217,15 @@ class Monitor:
                 )
             ]
         return found
+
+    def _check_projector(
+        self, reports: Sequence[ProcessReport], partitions: int, is_active: bool
+    ) -> Iterator[MonitorProblem]:
+        projected = projected_partitions(reports, partitions)
+        if projected:
+            self._projector_seen_ms = self._now()
+        if is_active and len(projected) < partitions and expects_projector(self._projector_seen_ms, self._now()):
+            yield stopped("projector")
 
     def _delivery_findings(self) -> Iterator[MonitorProblem]:
         for row in self._receivers():
@@ -281,11 +295,16 @@ class Monitor:
 
     def _announce(self, presence: Presence) -> None:
         """Write this monitor's liveness record, and expire those of dead monitors of the same site and component."""
-        self._presence, notes, now = presence, self._notes.notes, self._clock.wall_ns()
-        for ident, row in self._presences().items():
+        notes = self._notes.notes
+        now = self._clock.wall_ns()
+        presences = self._presences()
+        seen_ms = [row.projector_seen_ms for row in presences.values() if row.site == presence.site]
+        self._projector_seen_ms = max([self._projector_seen_ms, *seen_ms])  # It must outlast a restart of the site.
+        self._presence = replace(presence, projector_seen_ms=self._projector_seen_ms)
+        for ident, row in presences.items():
             if (row.site, row.component) == (presence.site, presence.component) and not row.is_alive(presence.at):
                 PRESENCES.put(notes, ident, row, now, ends=now)
-        PRESENCES.put(notes, self._ident, presence, now)
+        PRESENCES.put(notes, self._ident, self._presence, now)
 
     def _publish(self, findings: Sequence[MonitorProblem]) -> None:
         """Add the monitor's own alerts to the process report, from which `finality site status` reads them.
@@ -398,15 +417,20 @@ def check_collectors(context: Context, notes: Notes, now: int) -> Iterator[Monit
             yield MonitorProblem("COLLECTOR_BEHIND", f"collector:{name}", text)
 
 
-def check_processes(site: OpenSite, expects_executor: bool, now: int) -> Iterator[MonitorProblem]:
+def _recent_reports(site: OpenSite, now_ms: int) -> list[ProcessReport]:
+    start = offsets_at(site.kafka, site.names.processes, (0,), now_ms - _RECENT_MS)[0]
+    values = (row.value for row in read_to_end(site.kafka, site.names.processes, 0, start))
+    return [row for row in current_reports(values, now_ms) if row.site == site.name]
+
+
+def check_processes(
+    site: OpenSite, reports: Sequence[ProcessReport], expects_executor: bool
+) -> Iterator[MonitorProblem]:
     """Yield the problems that other processes report."""
     for told in read_alerts(site.kafka, site.names).values():
         if told.open:
             alert = told.alert
             yield MonitorProblem(alert.name, alert.replica, alert.text.removeprefix(f"{alert.name}: "), alert.cause)
-    start = offsets_at(site.kafka, site.names.processes, (0,), now - _RECENT_MS)[0]
-    values = (row.value for row in read_to_end(site.kafka, site.names.processes, 0, start))
-    reports = [row for row in current_reports(values, now) if row.site == site.name]
     yield from failure_findings(failure for report in reports for failure in report.failures)
     if expects_executor and "executor" in missing_components(reports):
         yield stopped("executor")

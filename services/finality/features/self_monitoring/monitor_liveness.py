@@ -8,16 +8,21 @@ from collections.abc import Iterator, Mapping
 import msgspec
 from msgspec.structs import replace
 
+from finality.clock import MS_PER_DAY
 from finality.core.note_collections import Collection, after_days
 from finality.core.notes import Notes
+from finality.core.partition_slots import slot_of
 from finality.features.alerts.last_resort import who_is_not_told
 from finality.features.self_monitoring.problem_grouping import MonitorProblem
 from finality.options import AlertOptions
+from finality.site.changes.process_reports import ProcessReport
 
 _SILENT_MS = 75_000
+_REMEMBERED_MS = 7 * MS_PER_DAY
 _EFFECTS = {
     "validator": "no validator is working, so misses notify nobody",
     "executor": "no executor is running, so no action is carried out",
+    "projector": "a partition has no running projector, so its outcomes and action requests are not published",
     "api": "no API is running or able to store reports, so reports over HTTP cannot arrive",
 }
 _BUSY = (
@@ -30,7 +35,8 @@ class Presence(msgspec.Struct, frozen=True):
     """A monitor's liveness record.
 
     Times are ms UTC. `is_notifying` is true for the validator that sends the job alerts. `backlog` describes what
-    the lease holder has yet to work through. `not_told` is `who_is_not_told` for its settings.
+    the lease holder has yet to work through. `not_told` is `who_is_not_told` for its settings. `projector_seen_ms` is
+    when a monitor of the site last saw a running projector, or 0.
     """
 
     site: str
@@ -43,6 +49,7 @@ class Presence(msgspec.Struct, frozen=True):
     has_receivers: bool = False
     backlog: str = ""
     not_told: str = ""
+    projector_seen_ms: int = 0
 
     def is_alive(self, now: int) -> bool:
         """Whether the monitor still runs."""
@@ -102,6 +109,16 @@ def not_told(options: AlertOptions, notes: Notes, now: int) -> str:
 def stopped(component: str) -> MonitorProblem:
     """Build the COMPONENT_STOPPED problem for a component that is not running at the active site."""
     return MonitorProblem("COMPONENT_STOPPED", component, f"{_EFFECTS[component]}; start it, or check its log")
+
+
+def projected_partitions(reports: abc.Iterable[ProcessReport], partitions: int) -> set[int]:
+    """The partitions that have a running projector. Only that component uses the settings of `outputs`."""
+    return {one for report in reports if "outputs" in report.sections for one in slot_of(report.slot, partitions)}
+
+
+def expects_projector(seen_ms: int, now_ms: int) -> bool:
+    """Whether the site has had a projector recently. A site whose programs read no output topic may run none."""
+    return now_ms - seen_ms < _REMEMBERED_MS
 
 
 def with_backlog(problems: list[MonitorProblem], alive: abc.Iterable[Presence]) -> list[MonitorProblem]:

@@ -71,7 +71,7 @@ class MonitorProblem(msgspec.Struct, frozen=True):
         if self.name == "COMPONENT_STALLED":
             return True
         if self.name.startswith("COMPONENT_"):
-            return self.subject in ("api", "validator", "index", "collector", "kubernetes")
+            return self.subject in ("api", "validator", "projector", "index", "collector", "kubernetes")
         return self.name in (*_OUTAGE, *_LATE_REPORTS, "TASK_FAILED")
 
     def holds_jobs_of(self, tenant: str, source: str) -> bool:
