@@ -69,8 +69,8 @@ class Notes:
         """Return the table of the notes of one kind, creating it if needed. Any thread may call this."""
         return self._table(kind.encode())
 
-    def read(self, place: str, key: bytes | None, value: bytes | None) -> None:
-        """Merge the next record of a site's topic.
+    def read(self, place: str, key: bytes | None, value: bytes | None, parsed: Entry | None = None) -> None:
+        """Merge the next record of a site's topic. `parsed` is its entry in other notes, which saves parsing it.
 
         An invalid record counts as if the topic had no note under that key.
         """
@@ -85,18 +85,9 @@ class Notes:
         if known is not None and known.value == value:
             self._last[place][key] = known.value  # All places share one copy.
             return
-        try:
-            note = _decoder.decode(value)
-        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-            return
-        if known is None or (int(note.at), value) > (known.at, known.value):
-            ident = _ident_of(key)
-            tenant = None if note.says is None else tenant_of(ident or "", note.says)
-            entry = Entry(ident, int(note.at), int(note.ends), note.v, value, tenant)
-            self._table(key).store(key, entry)
-            self.changes += 1
-            for keys in self._unchecked.values():
-                keys[key] = None
+        entry = _parse(key, value) if parsed is None else msgspec.structs.replace(parsed, decoded=None)
+        if entry is not None and (known is None or (entry.at, value) > (known.at, known.value)):
+            self._store(key, entry)
 
     def values(self) -> dict[bytes, bytes]:
         """The latest value of every key, from which `read` can build a copy. Any thread may call this."""
@@ -169,6 +160,12 @@ class Notes:
         found = ((entry.ident, entry.decode(form, version)) for entry in current)
         return {ident: document for ident, document in found if ident is not None and document is not None}
 
+    def _store(self, key: bytes, entry: Entry) -> None:
+        self._table(key).store(key, entry)
+        self.changes += 1
+        for keys in self._unchecked.values():
+            keys[key] = None
+
     def _table(self, key: bytes) -> NoteTable:
         kind = key.partition(b"/")[0]
         return self._tables.get(kind) or self._tables.setdefault(kind, NoteTable())
@@ -180,6 +177,16 @@ class Notes:
     def _recheck(self, place: str, key: bytes) -> None:
         if place in self._unchecked:
             self._unchecked[place][key] = None
+
+
+def _parse(key: bytes, value: bytes) -> Entry | None:
+    try:
+        note = _decoder.decode(value)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        return None
+    ident = _ident_of(key)
+    tenant = None if note.says is None else tenant_of(ident or "", note.says)
+    return Entry(ident, int(note.at), int(note.ends), note.v, value, tenant)
 
 
 def _ident_of(key: bytes) -> str | None:

@@ -14,6 +14,7 @@ from weakref import WeakSet
 
 from finality.core.errors import DependencyError
 from finality.core.note_collections import Collection
+from finality.core.note_table import Entry
 from finality.core.notes import Followed, Notes
 
 _PLACE = "host"
@@ -25,7 +26,7 @@ class _Journal(Notes):
 
     def __init__(self) -> None:
         super().__init__()
-        self._fresh: dict[bytes, bytes] = {}
+        self._fresh: dict[bytes, Entry] = {}
         self.dropped: tuple[int, list[bytes]] | None = None  # When expired notes were dropped, and their keys.
 
     def drop_ended(self, now: int, home: str | None = None) -> list[bytes]:
@@ -34,17 +35,14 @@ class _Journal(Notes):
         self.dropped = None if home is None else (now, [*(self.dropped[1] if self.dropped else ()), *keys])
         return keys
 
-    def read(self, place: str, key: bytes | None, value: bytes | None) -> None:
-        """Apply one record of the notes topic, and remember its key if it changed anything."""
-        before = self.changes
-        super().read(place, key, value)
-        if self.changes != before and key is not None and value is not None:
-            self._fresh[key] = value
-
-    def take(self) -> dict[bytes, bytes]:
-        """The latest value of each key that changed since the last call."""
+    def take(self) -> dict[bytes, Entry]:
+        """The latest entry of each key that changed since the last call."""
         fresh, self._fresh = self._fresh, {}
         return fresh
+
+    def _store(self, key: bytes, entry: Entry) -> None:
+        super()._store(key, entry)
+        self._fresh[key] = entry
 
 
 class NotesHub:
@@ -57,7 +55,7 @@ class NotesHub:
         self._journal = _Journal()
         self.followed = follow(self._journal)
         self.lock = threading.Lock()
-        self._latest: dict[bytes, bytes] = {}
+        self._latest: dict[bytes, Entry] = {}
         self.dropped_at = 0  # When the consumer last dropped expired notes. Each view then does the same.
         self._views: WeakSet[NotesView] = WeakSet()
 
@@ -108,7 +106,7 @@ class NotesView:
         self._journal = _Journal()
         self._dropped_at = 0
         self.notes: Notes = self._journal
-        self.inbox: dict[bytes, bytes] = {}  # Guarded by the hub's lock.
+        self.inbox: dict[bytes, Entry] = {}  # Guarded by the hub's lock.
 
     @property
     def trouble(self) -> str:
@@ -147,8 +145,8 @@ class NotesView:
         if not hub.lock.acquire(timeout=timeout_s):
             return False
         try:
-            for key, value in self._journal.take().items():
-                hub.followed.notes.read(_PLACE, key, value)
+            for key, entry in self._journal.take().items():
+                hub.followed.notes.read(_PLACE, key, entry.value, entry)
             work()
             hub.distribute()
             inbox, self.inbox = self.inbox, {}
@@ -160,9 +158,9 @@ class NotesView:
             self._journal.drop_ended(self._dropped_at)
         return True
 
-    def receive(self, notes: dict[bytes, bytes]) -> None:
+    def receive(self, notes: dict[bytes, Entry]) -> None:
         """Apply records from the shared consumer to this view, without queueing them to be written again."""
-        for key, value in notes.items():
+        for key, entry in notes.items():
             if key.startswith(self._prefixes):
-                self._journal.read(_PLACE, key, value)
+                self._journal.read(_PLACE, key, entry.value, entry)
         self._journal.take()

@@ -30,6 +30,7 @@ from finality.kafka.client.sharing_consumer import SharingConsumer
 _TIMEOUT_S = 15.0
 _GREETING_S = 4.0
 _QUIET_PERIOD_S = 5.0  # the backoff after a failed write
+_MAX_UNANSWERED = 5  # With this many records in flight, librdkafka sends no more, and spins while others wait.
 _LOOK_S = 60.0  # the interval between checks for expired notes while nothing is written
 _DROP_S = 3_600.0  # the interval between removals of expired notes from memory
 _BATCH = 1_000
@@ -132,7 +133,7 @@ class _KafkaLink:
         }
         self._home = home
         self.position = offset
-        self.appender: Appender = KafkaAppender(sites[home], names.notes)
+        self.appender: Appender = KafkaAppender(sites[home], names.notes, linger_ms=5)
 
     def poll(self) -> Iterable[tuple[str, bytes | None, bytes | None]]:
         for site, consumer in self._consumers.items():
@@ -193,19 +194,19 @@ class FollowedNotes:
 
     def follow(self) -> None:
         """Apply the records that have arrived, and write the notes that this site is missing. Never blocks."""
-        for site, key, value in self._link.poll():
-            self.notes.read(site, key, value)
-        self._look_after_lost_ones()
+        self._read()
         changes, at = self._looked
-        if self._seconds() >= self._calm_until and (changes != self.notes.changes or self._seconds() - at > _LOOK_S):
+        is_due = changes != self.notes.changes or self._seconds() - at > _LOOK_S
+        if is_due and self._seconds() >= self._calm_until and len(self._on_way) < _MAX_UNANSWERED:
             self._write()
 
     def settle(self, timeout_s: float) -> None:
         """Block until this site has stored all of this process's writes. Raises `DependencyError`."""
         self._calm_until = 0.0
         self.trouble = ""
-        self._looked = (-1, 0.0)
-        self.follow()
+        self._read()
+        if not self.trouble:
+            self._write()
         self._appender.flush(timeout_s)
         self._look_after_lost_ones()
         if self._on_way or self.trouble:
@@ -217,6 +218,11 @@ class FollowedNotes:
 
     def _seconds(self) -> float:
         return self._clock.monotonic_ns() / 1e9
+
+    def _read(self) -> None:
+        for site, key, value in self._link.poll():
+            self.notes.read(site, key, value)
+        self._look_after_lost_ones()
 
     def _write(self) -> None:
         self._looked = (self.notes.changes, self._seconds())
