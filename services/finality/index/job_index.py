@@ -49,6 +49,7 @@ from finality.runtime.stages import Stage
 from finality.settings import Context
 from finality.site.open_site import OpenSite, open_site
 
+_GLANCE_S = 0.001  # With no time at all, the follower would also write a burst in small batches.
 _LOOK_S = 30.0  # between two checks for new topics while the log is idle
 _TIMEOUT_S = 2.0
 _REOPEN_S = 5.0
@@ -127,16 +128,19 @@ class JobIndex:
         with self._lock:
             self._subscribers = tuple(row for row in self._subscribers if row is not subscriber)
 
-    def step(self) -> int:
-        """Index a few log records and return their number. Raises `DependencyError` while Kafka is unreachable."""
+    def step(self, may_wait: bool = True) -> int:
+        """Index a few log records and return their number. Raises `DependencyError` while Kafka is unreachable.
+
+        Without `may_wait`, it waits neither for new records nor for another thread's step.
+        """
         with self._lock:
             running = self._running or Future()
             is_mine = self._running is None
             self._running = running
         if not is_mine:
-            return running.result()
+            return running.result() if may_wait else 0
         try:
-            count = self._advance_or_recover()
+            count = self._advance_or_recover(BEAT_S if may_wait else _GLANCE_S)
             self._stage.sample(self._work)
             running.set_result(count)
             return count
@@ -208,14 +212,14 @@ class JobIndex:
     def _now_s(self) -> float:
         return self._clock.monotonic_ns() / 1e9
 
-    def _advance_or_recover(self) -> int:
+    def _advance_or_recover(self, timeout_s: float) -> int:
         if self._now_s() < self._reopen_at:
             raise IndexPending(self._failure)
         if self._now_s() < self._paused_until_s:
             time.sleep(BEAT_S)
             return 0
         try:
-            count = self._advance()
+            count = self._advance(timeout_s)
         except IndexPending as error:
             self._pending_since = self._pending_since or self._now_s()
             if self._now_s() - self._pending_since > _PENDING_S:
@@ -253,7 +257,7 @@ class JobIndex:
             self.jobs.catching_up = UNAVAILABLE
         return IndexPending(text)
 
-    def _advance(self) -> int:
+    def _advance(self, timeout_s: float) -> int:
         if self._must_rebuild:
             self._must_rebuild = False
             self._restart()
@@ -275,7 +279,7 @@ class JobIndex:
                 subscriber.started(self.opened(), follower.numbers(), follower.epoch())
                 self._started.append(subscriber)
         try:
-            follower.read()
+            follower.read(timeout_s)
             self._publish_progress(follower, 0)
             count = follower.step()
         except IntegrityFault as fault:  # The index is only a copy, so it follows what the log holds now.

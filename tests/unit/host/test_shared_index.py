@@ -127,3 +127,21 @@ def test_a_second_writer_of_a_file_waits_for_the_first(follower, index, tmp_path
     index.close()
     assert second.step() == 1
     second.close()
+
+
+def test_a_caller_with_other_work_waits_neither_for_records_nor_for_another_step(follower, index):
+    waits_s = []
+    follower.read = waits_s.append
+    index.step(may_wait=False)
+    index.step()
+    assert waits_s[0] < 0.01 < waits_s[1]
+
+    inside = Event()
+    release = Event()
+    follower.next_step = lambda: inside.set() or int(release.wait(10))
+    with ThreadPoolExecutor(1) as pool:
+        other = pool.submit(index.step)
+        assert inside.wait(60)
+        assert index.step(may_wait=False) == 0
+        release.set()
+        assert other.result() == 1
