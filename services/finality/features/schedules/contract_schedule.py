@@ -149,7 +149,7 @@ class ContractSchedule:
         aliases = self._follow_renames()
         run = with_stored_start(jobs, run).under(aliases, self.place[0])
         timetable = self.periods.of_run(run).timetable_of(run)
-        period = timetable.unknown_period(run)
+        period = timetable.unknown_period(run, self._started)
         stored = runs_between(jobs, timetable.contract, run, period) if period else ()
         rivals = [rival.under(aliases, self.place[0]) for rival in stored]
         return run, sorted(rivals, key=lambda rival: rival.job == run.job)  # Placing it last shows whom it displaces.

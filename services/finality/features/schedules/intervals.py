@@ -51,7 +51,7 @@ class Intervals(Timetable):
             if run.reported > run.at + self.grace:
                 self._reported = max(self._reported, run.reported)
 
-    def unknown_period(self, run: StartedRun) -> None:
+    def unknown_period(self, run: StartedRun, started_ns: int = 0) -> None:
         """Return None, because no stored run is needed."""
 
     def silence_of(self, slot: int) -> Silence:
