@@ -12,6 +12,7 @@ from promises.observer import HISTORY_S, last_outcomes
 from promises.views import read_views
 
 _REBUILD_BEFORE_END_S = 60
+_REOPEN_S = 5  # The services have created a new index by then.
 
 
 class Restart(NamedTuple):
@@ -67,7 +68,7 @@ class Replay(Day):
             self.finality.end_fault(stop)
             return
         self.finality.delete_index()
-        yield self._recording.end - _REBUILD_BEFORE_END_S
+        yield max(self._recording.end - _REBUILD_BEFORE_END_S, self.finality.now() + _REOPEN_S)
         self.finality.delete_index()
 
 
