@@ -19,6 +19,7 @@ from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.errors import Rejected
 from finality.core.event import CONTINUES, ENDED, TRIGGER, UNSCHEDULED
 from finality.core.job_key import job_key, parse_job_key
+from finality.core.jobs.entry_flags import GAP_IN_REPORTS
 from finality.index.period_time import period_time
 from finality.index.runs import StoredRun
 from finality.index.timeline.adapter.host_slots import next_slot_begin
@@ -78,7 +79,9 @@ def successions_of(
     if len(runs) < 2 or _are_namesakes([run for run in runs if run.job not in copies]):
         return {}
     parts: dict[str, Succession] = {}
-    current = _Run(runs[0], _resumed_part(runs[0], contract_of(runs[0]), known.get(runs[0].job), keys), contract_of)
+    current = _Run(
+        runs[0], _resumed_part(runs[0], contract_of(runs[0]), known.get(runs[0].job), keys), contract_of, is_release_1_3
+    )
     for run in runs[1:]:
         if run.job in copies:
             current.add_copy(run)
@@ -94,8 +97,17 @@ def successions_of(
 class _Run:
     """The jobs of one run so far, in their order. `_last` is the latest that is no copy."""
 
-    def __init__(self, first: StoredRun, part: Succession, contract_of: Callable[[StoredRun], Contract | None]) -> None:
+    def __init__(
+        self,
+        first: StoredRun,
+        part: Succession,
+        contract_of: Callable[[StoredRun], Contract | None],
+        is_release_1_3: bool,
+    ) -> None:
         self._contract_of = contract_of
+        self._is_release_1_3 = is_release_1_3
+        if part.first_job != first.job:
+            first, part = self._judged(first, part)
         self._last = first
         self._counted = first
         self._does_stand = False
@@ -137,19 +149,19 @@ class _Run:
         is_name_reused = _shares_name(earlier, first, keys) and _has_completed(earlier, True)
         pause_ns = _pause_ns(earlier, first) if is_name_reused else self._parts[earlier.job].pause_ns
         part = replace(_first_part(first, self._contract_of(first)), previous_run=self._counted.job, pause_ns=pause_ns)
-        return _Run(first, part, self._contract_of)
+        return _Run(first, part, self._contract_of, self._is_release_1_3)
 
     def add(self, run: StoredRun) -> None:
         """Add a successor, which may stand for the run from now on."""
         earlier = self._last
         counted = self._counted
-        contract = self._contract_of(run)
         before = self._parts[earlier.job]
         has_settled = _has_settled(earlier, run, self._contract_of(earlier))
         if earlier is counted:
             self._does_stand = _is_met(earlier) or (_has_failed(earlier) and (has_settled or _is_late(earlier)))
         is_end_unknown = earlier.phase != "CONTINUED" and earlier.phase in ENDED and not earlier.end
         part = _next_part(before, earlier, run, has_settled or is_end_unknown or _is_met(earlier))
+        run, part = self._judged(run, part)
         is_too_late = counted.phase == "CONTINUED" and _has_expired(counted, self._parts[counted.job])
         if not is_too_late and _takes_over(run, counted, self._does_stand):
             self._counted = run
@@ -158,9 +170,17 @@ class _Run:
         self._parts[run.job] = replace(
             part,
             was_missed=before.was_missed or (self._does_stand and _has_failed(counted)),
-            unmet=_unmet_limits(run, part, contract) if contract else {},
             is_checkpoint=self._counted is run and CONTINUES in run.labels,
         )
+
+    def _judged(self, run: StoredRun, part: Succession) -> tuple[StoredRun, Succession]:
+        """Judge a successor by the limits of the whole run, and return it and its part with the result."""
+        contract = self._contract_of(run)
+        is_in_time = contract is not None and not self._is_release_1_3 and _is_in_time(run, part, contract)
+        if is_in_time:
+            run = replace(run)
+            _drop_deadline(run)
+        return run, replace(part, is_in_time=is_in_time, unmet=_unmet_limits(run, part, contract) if contract else {})
 
     def add_copy(self, run: StoredRun) -> None:
         """Add a job that only repeats the result of the last one."""
@@ -188,6 +208,8 @@ def apply_succession(run: StoredRun, part: Succession) -> None:
         return
     run.attempts = max(run.attempts or 1, part.attempts)
     run.slot = part.slot or run.slot
+    if part.is_in_time:
+        _drop_deadline(run)
     if part.unmet and run.outcome:
         run.outcome = "EXPIRED" if _has_expired(run, part) else "VIOLATED"
         run.expected = run.expected | {item: texts[0] for item, texts in part.unmet.items()}
@@ -244,7 +266,7 @@ def _resumed_part(
         return part
     first = jobs.get(known.first_job)
     if first is None or (first is not run and first.appeared > known.first_ns + _MIN_MEMORY_NS):
-        return replace(known, unmet=_unmet_limits(run, known, contract) if contract else {})
+        return known
     if known.first_job == run.job and known.previous_run not in jobs:
         return replace(part, previous_run=known.previous_run, pause_ns=known.pause_ns)
     return part
@@ -312,6 +334,27 @@ def _is_late(run: StoredRun) -> bool:
 
 def _has_expired(run: StoredRun, part: Succession) -> bool:
     return any(item in part.unmet or run.delta.get(item) == "UNMET" for item in ("deadline", "finishBy"))
+
+
+def _is_in_time(run: StoredRun, part: Succession, contract: Contract) -> bool:
+    """Whether a retry has missed the deadline only as counted from its slot, and not from its own start."""
+    end_ns = run.reported_end_ns
+    if run.delta.get("deadline") != "UNMET" or run.phase not in ENDED or end_ns is None or run.attempt_history:
+        return False
+    return 0 < run.slot_ns < part.deadline_since_ns and end_ns - part.deadline_since_ns <= (contract.deadline or 0)
+
+
+def _drop_deadline(run: StoredRun) -> None:
+    """Give a job the outcome that its other requirements give it."""
+    run.delta = {item: verdict for item, verdict in run.delta.items() if item != "deadline"}
+    if run.outcome != "EXPIRED":
+        return
+    if run.phase == "CANCELLED" and run.delta.get("phase") == "UNMET":
+        run.outcome = "CANCELLED"
+    elif "UNMET" in run.delta.values():
+        run.outcome = "VIOLATED"
+    else:
+        run.outcome = "UNPROVEN" if run.delta or GAP_IN_REPORTS in run.marks else "SATISFIED"
 
 
 def _unmet_limits(run: StoredRun, part: Succession, contract: Contract) -> dict[str, tuple[str, str]]:

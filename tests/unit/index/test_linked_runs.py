@@ -132,3 +132,29 @@ def test_each_job_of_a_run_leads_to_its_successors_and_reruns(tmp_path, order, s
     keys = [entry["job"] for entry in entries]
     with closing(IndexReader(tmp_path / "index")) as index:
         assert [index.ask(jobs_of_run, key).keys for key in keys] == [keys] * 3
+
+
+@pytest.mark.parametrize("order", ["forward", "reverse"])
+@pytest.mark.parametrize(
+    ("start_s", "end_s", "more", "outcome"),
+    [
+        (49, 57, {}, "SATISFIED"),
+        (49, 57, {"metrics.rows": "UNMET"}, "VIOLATED"),
+        (49, 57, {"metrics.rows": "UNKNOWN"}, "UNPROVEN"),
+        (49, 90, {}, "EXPIRED"),
+        (20, 57, {}, "EXPIRED"),
+    ],
+    ids=["in-time", "bad-metric", "missing-metric", "too-slow", "within-settle"],
+)
+def test_a_retry_that_names_its_slot_has_its_own_deadline_after_settle(tmp_path, start_s, end_s, more, outcome, order):
+    def times(start_s, end_s):
+        start = str(T0 + start_s * 10**9)
+        return {"slot": str(T0), "created": start, "start": start, "end": str(T0 + end_s * 10**9)}
+
+    late = {"phase": "SUCCEEDED", "delta": {"deadline": "UNMET"} | more}
+    entries = [
+        job(1, 0, labels={}) | times(1, 12),
+        job(2, 0, "EXPIRED", {"finality.continues": "r1"}) | times(start_s, end_s) | late,
+    ]
+    write(tmp_path / "index", entries, order, spec="deadline: 40s, settle: 30s, expect: {cron: '0 * * * *'}")
+    assert runs_in(tmp_path / "index", entries) == [([1, 2], outcome)]

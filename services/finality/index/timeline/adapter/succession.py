@@ -31,3 +31,4 @@ class Succession(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
     previous_run: str = ""  # A run's first job names the job that stands for the linked run before it.
     pause_ns: int = 0  # The run's shared name was last used again this long after its work was complete.
     is_checkpoint: bool = False  # The later jobs can be judged from this one, without the earlier ones.
+    is_in_time: bool = False  # The job missed only the deadline of its slot, which had restarted with it.
