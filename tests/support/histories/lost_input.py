@@ -9,11 +9,12 @@ from finality.core.jobs.fold import Fold
 from finality.core.jobs.state import State
 from finality.core.log.accept_blocks import LogTip
 from finality.core.log.control_topic import ControlLog, Numbered
-from finality.core.log.genesis import encode_genesis
+from finality.core.log.genesis import Genesis, encode_genesis
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.quorum.replica import AcceptedBlock
 from finality.core.quorum.resume_after_input_loss import start_after_loss
 from finality.verify.refold.restore_snapshot import restored
+from finality.verify.refold.state_machine import Folding
 from support.histories.long_partition import LongPartition
 
 
@@ -25,11 +26,19 @@ class LosingPartition(LongPartition):
         super().__init__(*arguments, **parameters)
         self.save()
 
-    def command(self, **body: Any) -> list[dict[str, Any]]:
-        """Fold the next command, and keep it in the control topic."""
-        entries = super().command(**body)
-        value = json.dumps({"epoch": 1, "number": self.number, **body}).encode()
-        self._control.commands.append(Numbered((1, self.number), value, self.number))
+    def start_with(self, genesis: Genesis) -> None:
+        """Forget everything, and begin with the genesis record of another history."""
+        self.genesis = genesis
+        self.fold = Fold(genesis)
+        self.second = Folding(json.loads(encode_genesis(genesis)))
+        self.position = 1
+        self.save()
+
+    def record(self, kind: bytes, value: bytes, headers: Any = ()) -> list[dict[str, Any]]:
+        """Fold a record, and keep a command that has taken effect in the control topic."""
+        entries = super().record(kind, value, headers)
+        places = [(entry["epoch"], entry["number"]) for entry in entries if entry["kind"] == "control"]
+        self._control.commands += [Numbered(place, value, 0) for place in places]
         return entries
 
     def save(self) -> None:

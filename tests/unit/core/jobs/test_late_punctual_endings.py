@@ -42,7 +42,8 @@ def test_a_run_that_was_queued_beyond_its_deadline_stays_expired_and_says_how_lo
 
     last = outcome_after(3 * HOUR, queued, {"start": START + 2 * HOUR, "end": START + 2 * HOUR + QUARTER})
 
-    assert (last["outcome"], last["actual"]["deadline"]) == ("EXPIRED", "2h15m")
+    assert last["outcome"] == "EXPIRED"
+    assert last["actual"]["deadline"] == "2h15m"
 
 
 def test_an_ending_without_a_time_does_not_undo_the_expiry():
@@ -52,7 +53,8 @@ def test_an_ending_without_a_time_does_not_undo_the_expiry():
 def test_fold_version_6_keeps_the_expiry():
     last = outcome_after(2 * HOUR, FIRST_REPORTS["start-only"], {"start": START, "end": START + QUARTER}, fold=6)
 
-    assert (last["outcome"], last["actual"]["deadline"]) == ("EXPIRED", "15m")
+    assert last["outcome"] == "EXPIRED"
+    assert last["actual"]["deadline"] == "15m"
 
 
 @pytest.mark.parametrize(

@@ -169,7 +169,8 @@ def test_a_restored_rerun_stays_one_attempt_when_its_report_is_sent_again():
         (2, "FAILED"),
         (3, "SUCCEEDED"),
     ]
-    assert (part.last(JOB)["attempts"], verdict(part)) == (3, ("SATISFIED", []))
+    assert part.last(JOB)["attempts"] == 3
+    assert verdict(part) == ("SATISFIED", [])
 
 
 def test_no_action_starts_for_a_run_whose_retry_may_have_been_lost():

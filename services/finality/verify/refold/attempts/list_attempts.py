@@ -99,8 +99,8 @@ def _border(claims: list[Report], settle: int) -> Order | None:
         standing = [one.order for one in endings if _outlasts(one, final, opened, settle)]
         if standing:
             return max(standing)
-    kinds = {one.order[0] for one in claims if one.order > final.order}
-    return final.order if kinds & {final.order[0], 2} else None
+    greater = [one.order for one in claims if one.order > final.order]
+    return final.order if any(order[0] == final.order[0] or is_of_rerun(order) for order in greater) else None
 
 
 def _outlasts(ending: Report, cancellation: Report, opened: list[Order], settle: int) -> bool:
