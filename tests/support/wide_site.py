@@ -1,4 +1,4 @@
-"""The job index of a site with many series and a month of imported runs. It also runs on the last release."""
+"""The contracts, events and job index of a site with many series and a month of runs. The last release runs it too."""
 
 from __future__ import annotations
 
@@ -28,24 +28,38 @@ _TENANTS = 4
 PERIOD = Period(T0 - (_DAYS + 1) * _DAY, T0 - _DAY // 4)
 
 
-def contracts_of(series: int) -> list[Contract]:
-    """One contract for each series. Two of three series run twice a day, and the others once."""
-    contracts = []
+def contract_documents(series: int, hour: int = 0) -> list[dict[str, Any]]:
+    """One contract for each series. All run in this hour of the day, and two of three also twelve hours later."""
+    documents = []
     for number in range(series):
-        expect = {"cron": f"{number % 60} {'0,12' if number % 3 else '0'} * * *", "zone": "UTC", "grace": "1h"}
+        hours = f"{hour},{(hour + 12) % 24}" if number % 3 else hour
+        expect = {"cron": f"{number % 60} {hours} * * *", "zone": "UTC", "grace": "1h"}
         document = tree(
             {"selector": {"series": f"load-{number}"}, "expect": expect, "deadline": "2h"}, f"load-{number}"
         )
-        document["metadata"]["tenant"] = f"t{number % _TENANTS}"
-        contracts.append(compile_contract(encode(document)))
-    return contracts
+        document["metadata"]["tenant"] = tenant_of(number)
+        documents.append(document)
+    return documents
 
 
-def _events(number: int, start_ns: int, dice: Random) -> Iterator[dict[str, Any]]:
+def contracts_of(series: int) -> list[Contract]:
+    """The contracts that `build_index` applies."""
+    return [compile_contract(encode(document)) for document in contract_documents(series)]
+
+
+def tenant_of(number: int) -> str:
+    """The tenant of the series `load-NUMBER`."""
+    return f"t{number % _TENANTS}"
+
+
+def run_events(
+    number: int, start_ns: int, dice: Random, failure_rate: float = 0.03, is_history: bool = True
+) -> Iterator[dict[str, Any]]:
+    """The events of one run, which lasts less than seven minutes. One run in 50 is retried."""
     name = f"load-{number}"
     labels = {"env": "prod", "team": f"team-{number % 20}", "host": f"node-{dice.randrange(50)}", "tier": "b"}
-    job = f"t{number % _TENANTS}/canonical/prod/run/{name}-{start_ns // _SECOND}"
-    run = {"job": job, "series": name, "name": name, "labels": labels, "attempt": 1, "history": True}
+    job = f"{tenant_of(number)}/canonical/prod/run/{name}-{start_ns // _SECOND}"
+    run = {"job": job, "series": name, "name": name, "labels": labels, "attempt": 1, "history": is_history}
     failure = {"phase": "FAILED", "message": f"ConnectionError: db-{dice.randrange(9)} refused the connection"}
     if dice.random() < 0.02:
         yield run | {"phase": "RUNNING", "start": str(start_ns), "at": str(start_ns)}
@@ -53,9 +67,17 @@ def _events(number: int, start_ns: int, dice: Random) -> Iterator[dict[str, Any]
         run = run | {"attempt": 2}
         start_ns += 2 * _SECOND
     success = {"phase": "SUCCEEDED", "metrics": {"rows": str(dice.randrange(9_000, 11_000))}}
-    ending = failure if dice.random() < 0.03 else success
+    ending = failure if dice.random() < failure_rate else success
     yield run | {"phase": "RUNNING", "start": str(start_ns), "at": str(start_ns)}
     yield run | ending | {"start": str(start_ns), "at": str(start_ns + dice.randrange(200, 400) * _SECOND)}
+
+
+def half_days(series: int, next_slot_ns: int, dice: Random) -> Iterator[tuple[int, list[dict[str, Any]]]]:
+    """Yield each hour with slots in the 30 days before `next_slot_ns`, with its events. A series has about 50 runs."""
+    for half_day in range(2 * _DAYS):
+        slot_ns = next_slot_ns - _DAYS * _DAY + half_day * _DAY // 2
+        due = [number for number in range(series) if number % 3 or half_day % 2 == 0]
+        yield slot_ns, [one for number in due for one in run_events(number, slot_ns + number % 60 * 60 * _SECOND, dice)]
 
 
 def build_index(file: Path, series: int) -> None:
@@ -64,12 +86,8 @@ def build_index(file: Path, series: int) -> None:
     part = Partition(None, FOLD_VERSION)
     for contract in contracts:
         part.command(op="contract", document=json.loads(contract.document))
-    dice = Random(1)
     with closing(IndexWriter(open_tables(file, "wide"), Versions(contracts))) as writer:
-        for half_day in range(2 * _DAYS):
-            slot_ns = T0 - _DAYS * _DAY + half_day * _DAY // 2
-            due = [number for number in range(series) if number % 3 or half_day % 2 == 0]
-            events = [one for number in due for one in _events(number, slot_ns + number % 60 * 60 * _SECOND, dice)]
+        for slot_ns, events in half_days(series, T0, Random(1)):
             tick, *later = ((TICK, encode({"at": str(slot_ns + hours * _DAY // 24)})) for hours in (2, 3, 5))
             changes = []
             for kind, value in (tick, *((EVENT, json.dumps(one).encode()) for one in events), *later):

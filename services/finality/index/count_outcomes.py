@@ -21,7 +21,7 @@ _OWN = "where tenant = ? and contract = ?"
 _VERDICTS = f"from verdicts {_OWN} and counted >= ? and counted < ?"
 _RUNS = (
     f"from (select jobs.id as job, 0 as number, outcome, (flags & {MISS}) > 0 as miss, ended as time "
-    f"from kinds cross join jobs indexed by jobs_by_kind on kind = kinds.id {_OWN} "
+    f"from kinds indexed by kinds_by_contract cross join jobs indexed by jobs_by_kind on kind = kinds.id {_OWN} "
     f"and outcome != '' and place >= ? and ended >= ? and ended < ? and {IS_PLAIN} "
     f"union all select job, number, outcome, category = 'missed', counted {_VERDICTS} "
     "and category not in ('', 'open')) as runs"

@@ -26,7 +26,7 @@ _LONGEST_DELAY = 7 * DAY  # between a miss and its rerun
 _MAX_MISSES = 1_000  # An unlisted rerun is compared with this many of its contract's latest misses.
 _MAX_LISTED = 200  # A list of missed slots comes from this many of the latest placeholders.
 _OWN = "where tenant = ? and contract = ?"
-_JOBS = "select jobs.id, series, at, counted from kinds cross join jobs indexed by"
+_JOBS = "select jobs.id, series, at, counted from kinds indexed by kinds_by_contract cross join jobs indexed by"
 _NEAR = (
     f"{_JOBS} jobs_by_period on kind = kinds.id {_OWN} and counted between ? and ? "
     f"union {_JOBS} jobs_by_kind_time on kind = kinds.id {_OWN} and at between ? and ? "
@@ -68,7 +68,7 @@ def jobs_in_silence(base: Database, place: _Place, series: int | None, slot: Exe
         # Under `successEvery`, a run can start before the silence in which it succeeds.
         earliest = (since or 0) - max(slot.interval, slot.slot - slot.empty_slot.since)
         return {job for (job,) in base.execute(sql, (series, earliest, until, slot.slot))}
-    jobs = "select jobs.id from kinds cross join jobs indexed by"
+    jobs = "select jobs.id from kinds indexed by kinds_by_contract cross join jobs indexed by"
     sql = (
         f"{jobs} jobs_by_period on kind = kinds.id {_OWN} and counted between ? and ? {is_other} "
         f"union {jobs} jobs_by_kind_time on kind = kinds.id {_OWN} and at between ? and ? {is_other}"

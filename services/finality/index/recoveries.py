@@ -232,7 +232,8 @@ class Recoveries:
 
     def _of_contract(self, tenant: str, contract: str, since: int) -> Iterator[_Found]:
         sql = (
-            "select jobs.id from kinds cross join jobs indexed by jobs_by_kind on kind = kinds.id where tenant = ? "
+            "select jobs.id from kinds indexed by kinds_by_contract cross join jobs indexed by jobs_by_kind "
+            "on kind = kinds.id where tenant = ? "
             f"and contract = ? and outcome = 'SATISFIED' and place >= ? and ended > ? limit {_MAX_SUCCESSES}"
         )
         values = (tenant, contract, place_of((since - _SKEW) // 10**6, 0), since)

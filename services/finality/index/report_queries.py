@@ -33,12 +33,13 @@ Span = tuple[int, int]  # start (inclusive) and end (exclusive), in ns
 _NEWEST = 100
 _LATEST_REPORT = 32 * DAY  # A run ends at most this long after its slot.
 _IN_TRANSIT_NS = 30 * 10**9
-_OWN = "from kinds cross join jobs indexed by jobs_by_period on kind = kinds.id where tenant = ? and contract = ?"
+_KINDS = "from kinds indexed by kinds_by_contract"  # SQLite would otherwise read all kinds of the tenant.
+_OWN = f"{_KINDS} cross join jobs indexed by jobs_by_period on kind = kinds.id where tenant = ? and contract = ?"
 _WITHIN = f"{_OWN} and counted >= ? and counted < ?"
 _PLAIN_KIND = f"(outcome = 'SATISFIED' or contract = '{BUILT_IN}')"
 _PLAIN = f"{_PLAIN_KIND} and irregular = 0"
 _IRREGULAR = f"{_WITHIN.replace('jobs_by_period', 'irregular_jobs')} and {_PLAIN_KIND} and irregular = 1"
-_DAYS = "from kinds cross join days on kind = kinds.id where tenant = ? and contract = ? and day >= ? and day < ?"
+_DAYS = f"{_KINDS} cross join days on kind = kinds.id where tenant = ? and contract = ? and day >= ? and day < ?"
 
 
 class JobEntries(NamedTuple):
