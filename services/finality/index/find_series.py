@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from itertools import pairwise
 from typing import Any, NamedTuple
 
-from finality.index.database import Database, placeholders
+from finality.index.database import Database, placeholders, sql_list
 from finality.index.rows import rows_by_id
 from finality.index.runs import RunState
 from finality.index.search_text import searchable
@@ -36,7 +36,7 @@ class SeriesQuery(NamedTuple):
     """A filter for series.
 
     `tenants` are those that the caller may see, or None for all. `name` must match exactly, and `text` may be any part
-    of the name.
+    of the name. `ids` limits the result to those rows of the table, unless it is None.
     """
 
     tenants: frozenset[str] | None = None
@@ -44,6 +44,7 @@ class SeriesQuery(NamedTuple):
     name: str = ""
     status: str = ""
     text: str = ""
+    ids: tuple[int, ...] | None = None
 
 
 class SeriesRow(NamedTuple):
@@ -136,6 +137,8 @@ def series_where(query: SeriesQuery) -> tuple[str, list[str]]:
     conditions = {condition: [value] for condition, value in given.items() if value}
     if query.tenants is not None:
         conditions[f"tenant in ({placeholders(query.tenants)})"] = sorted(query.tenants)
+    if query.ids is not None:
+        conditions[f"id in ({sql_list(query.ids)})"] = []
     if query.status:
         states: list[str] = [state for state, status in STATUS_OF.items() if status == query.status]
         conditions[f"state in ({placeholders(states)})"] = states

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from operator import itemgetter
 from typing import NamedTuple
 
 from finality.index.database import Database
@@ -29,6 +30,7 @@ class SeriesHead(NamedTuple):
     state: RunState
     rank: int
     tags: str
+    id: int
 
 
 def series_heads(base: Database, query: SeriesQuery, with_tags: bool = False) -> list[SeriesHead]:
@@ -36,8 +38,15 @@ def series_heads(base: Database, query: SeriesQuery, with_tags: bool = False) ->
     where, values = series_where(query)
     fallback = "(select tags from jobs where jobs.id = latest)"
     tags = f"coalesce((select tags {_RUNS} series.id {_NEWEST} 1), {fallback}, '')" if with_tags else "''"
-    sql = f"select tenant, name, contract, state, rank, {tags} from series where {where} order by text, name, tenant"
+    sql = f"select tenant, name, contract, state, rank, {tags}, id from series where {where} "
+    sql += "order by text, name, tenant"
     return list(map(SeriesHead._make, base.execute(sql, values)))
+
+
+def series_and_contracts(base: Database) -> tuple[set[tuple[str, str]], set[tuple[str, str]]]:
+    """The tenant and name of all series, and those of the contracts that judged their latest runs."""
+    rows = base.execute("select tenant, name, contract from series").fetchall()
+    return set(map(itemgetter(0, 1), rows)), set(map(itemgetter(0, 2), rows))
 
 
 def running_rows(base: Database) -> list[Row]:

@@ -52,3 +52,25 @@ def test_a_refusal_a_small_response_and_a_stream_are_not_compressed(get, path, e
     headers, body = get(path, encoding)
     assert "content-encoding" not in headers
     assert body == get(path, "identity")[1]
+
+
+@pytest.mark.parametrize(("path", "is_compressed"), [("/operations/audit", True), ("/tokens", False)])
+def test_of_the_post_requests_only_queries_are_compressed(path, is_compressed):
+    """The page of the audit trail gets its data that way. Another response may have a new token."""
+
+    async def app(scope, receive, send):
+        if scope["type"] == "lifespan":
+            for stage in ("startup", "shutdown"):
+                await receive()
+                await send({"type": f"lifespan.{stage}.complete"})
+            return
+        headers = [(b"content-type", b"application/json"), (b"content-length", b"2000")]
+        await send({"type": "http.response.start", "status": 200, "headers": headers})
+        await send({"type": "http.response.body", "body": b" " * 2_000})
+
+    with (
+        closing(Server(app, Address("127.0.0.1", 0))) as server,
+        closing(HTTPConnection(str(server.address), timeout=30)) as connection,
+    ):
+        connection.request("POST", f"/api/v1{path}", b"{}", {"accept-encoding": "gzip"})
+        assert ("content-encoding" in connection.getresponse().headers) == is_compressed

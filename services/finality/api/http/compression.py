@@ -1,6 +1,6 @@
-"""Compresses the responses to GET requests with gzip.
+"""Compresses the responses to GET requests and to the operations that only read, with gzip.
 
-Other methods can return a new token, which must not be compressed together with text that a caller has chosen. Streams
+Other requests can return a new token, which must not be compressed together with text that a caller has chosen. Streams
 stay as they are, so that nothing delays their parts.
 """
 
@@ -10,8 +10,10 @@ import gzip
 import re
 from typing import Any
 
+from finality.api.declarations.operation import all_operations
+
 _MIN_BYTES = 1_024
-_LEVEL = 1  # Compression runs on the server's event loop, so it must be fast.
+_LEVEL = 5  # Compression runs on the server's event loop, and higher levels take much longer for little gain.
 _TEXT = re.compile(rb"text/|application/[\w.+-]*json")
 _GZIP = re.compile(rb"(?:^|,)\s*gzip\s*(?:;\s*q=(?:1|0\.0*[1-9])[.0-9]*\s*)?(?:,|$)", re.IGNORECASE)
 
@@ -21,10 +23,11 @@ class Compressing:
 
     def __init__(self, app: Any) -> None:
         self._app = app
+        self._queries = {f"/api/v1{one.path}" for one in all_operations() if one.role == "reader"}
 
     async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
         """Pass the request on. A response that has a length is held back until its body is there."""
-        if scope["type"] != "http" or scope["method"] != "GET":
+        if scope["type"] != "http" or (scope["method"] != "GET" and scope["path"] not in self._queries):
             await self._app(scope, receive, send)
             return
         is_accepted = any(name == b"accept-encoding" and _GZIP.search(value) for name, value in scope["headers"])

@@ -82,7 +82,7 @@ def series_of(row: SeriesRuns, overview: Overview) -> Series:
     registry = overview.registry
     managed = overview.managed_fields(row.tenant, row.name, row)
     latest = shown_job(row.latest, overview)
-    worst = row.worst.row.run
+    worst = overview.run_of(row.worst.row)
     state = row.worst.state
     is_skipped = state == "cancelled" and worst.phase == "SKIPPED"
     judged = [run.state == "succeeded" for run in row.runs if run.is_miss or run.state == "succeeded"]
@@ -113,7 +113,7 @@ def series_of(row: SeriesRuns, overview: Overview) -> Series:
                 state=run.state,
                 time=time_of(run.began or None),
                 duration_s=seconds_of(run.took),
-                excused=_is_excused(run, overview),
+                excused=overview.is_excused(run),
             )
             for run in row.runs
         ],
@@ -124,13 +124,8 @@ def series_of(row: SeriesRuns, overview: Overview) -> Series:
 def shown_job(row: Row, overview: Overview) -> Job:
     """Return the list document of a run with its excuse, in the state that the overview gives it."""
     job = job_with_excuse(row, overview.registry)
-    job.state = job.state and overview.state_of(row.run, job.state)
+    job.state = job.state and overview.state_of(overview.run_of(row), job.state)
     return job
-
-
-def _is_excused(run: RecentRun, overview: Overview) -> bool:
-    row = overview.jobs.job(run.key) if overview.registry.excuse(run.key, None) else None
-    return row is not None and overview.registry.excuse_of(row.run) is not None
 
 
 def member_of_row(member: MemberStatus, overview: Overview) -> SeriesMember:

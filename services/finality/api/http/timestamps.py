@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from datetime import UTC, datetime
+from functools import lru_cache
 
 from finality.clock import rfc3339
 from finality.core.errors import UsageError
@@ -37,6 +38,7 @@ def moment(name: str, text: str | None) -> int | None:
     return max(-(2**63), min(nanoseconds, 2**63 - 1))
 
 
+@lru_cache(8_192)  # An open overview asks for the times of the same 1,500 runs every few seconds.
 def time_of(nanoseconds: str | int | None) -> str:
     """Format ns UTC to the millisecond. Return "" for a missing value or a year that is out of range."""
     if nanoseconds in (None, ""):

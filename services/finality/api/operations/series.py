@@ -230,13 +230,19 @@ def withdraw_excuse(caller: Caller, backend: Backend, job: str, reason: str = ""
 
 
 def current_overview(backend: Backend) -> Overview:
-    """Return all tenants' series from a fully caught-up index, for operations that modify them.
+    """Return all tenants' series from a fully caught-up index, with every earlier change of a contract or a setting.
 
     Raises `DependencyError`.
     """
-    return Overview(
-        backend.runs.complete_index(), backend.notes.series, backend.contracts.as_set(), _audience_test(backend)
-    )
+    index = backend.runs.complete_index()
+    contracts = read_latest_changes(backend)
+    return Overview(index, backend.notes.series, contracts, _audience_test(backend))
+
+
+def read_latest_changes(backend: Backend) -> ContractSet:
+    """Update the API's copies of the notes and the contracts, which a command may have just changed in Kafka."""
+    backend.notes.read(Freshness.LATEST)
+    return backend.contracts.as_set(Freshness.LATEST)
 
 
 def audience_warning(names: Sequence[str]) -> str:

@@ -16,6 +16,7 @@ from finality.api.backend.backend import Backend
 from finality.api.caller_identity import Access
 from finality.api.declarations.alerts import ListedAlert
 from finality.api.documents import AcknowledgementAsked, JobAlert, SilenceAsked, SilenceRow
+from finality.api.documents.alerts import AlertedJob
 from finality.api.http.auth_guard import caller_of, doorkeeper
 from finality.api.http.error_responses import may_answer
 from finality.api.http.options_method import with_options
@@ -38,6 +39,14 @@ _Incident = Annotated[str, Parameter(description="Only this open alert and those
 _About = Annotated[str, Parameter(description="Only the open alerts that can concern such a job.", max_length=512)]
 _Merged = Annotated[bool, Parameter(description="If false, open alerts that are part of another one are left out.")]
 
+_Brief = Annotated[
+    bool,
+    Parameter(
+        description="Leave the jobs' `message`, `proof`, `url`, `owed` and `got` empty, "
+        "and also `worst` and `version` of an alert that has ended."
+    ),
+]
+
 
 def job_alert_routes(backend: Backend, access: Access) -> Router:
     """Return the routes below `/api/v1/job-alerts` and `/api/v1/silences`."""
@@ -53,16 +62,19 @@ def job_alert_routes(backend: Backend, access: Access) -> Router:
         series: _About = "",
         contract: _About = "",
         merged: _Merged = True,
+        brief: _Brief = False,
     ) -> list[JobAlert]:
         """Lists open job alerts, or those that have ended, newest first."""
         caller = caller_of(request)
         if ended:
-            return list(map(_job_alert, operations.list_ended_alerts(caller, backend, alert)))
-        selection = AlertSelection(alert, incident, tenant, series, contract, merged)
-        found = list(map(_job_alert, operations.list_job_alerts(caller, backend, selection=selection)))
-        if alert and found and found[0].cause == "NOT_JUDGED":
+            listed = operations.list_ended_alerts(caller, backend, alert)
+        else:
+            selection = AlertSelection(alert, incident, tenant, series, contract, merged)
+            listed = operations.list_job_alerts(caller, backend, selection=selection)
+        found = list(map(_job_alert, listed))
+        if alert and not ended and found and found[0].cause == "NOT_JUDGED":
             found[0].unchecked_runs = operations.list_unchecked_runs(caller, backend, alert)
-        return found
+        return list(map(_brief_alert, found)) if brief else found
 
     @get("/silences", summary="List silences", responses=may_answer(), sync_to_thread=True)
     def silences(request: Ask, tenant: Word = "", contract: Word = "", series: Word = "") -> list[SilenceRow]:
@@ -142,6 +154,18 @@ def _alert_changes(backend: Backend) -> list[HTTPRouteHandler]:
 
 def _job_alert(alert: ListedAlert) -> JobAlert:
     return msgspec.convert(alert, JobAlert)
+
+
+def _brief_alert(alert: JobAlert) -> JobAlert:
+    """Keep what a list of alerts shows. One that has ended has no buttons, which need its version and its jobs."""
+    root = alert.root and _brief_job(alert.root)
+    if alert.ended:
+        return replace(alert, root=root, worst=[], version="")
+    return replace(alert, root=root, worst=list(map(_brief_job, alert.worst)))
+
+
+def _brief_job(job: AlertedJob) -> AlertedJob:
+    return replace(job, message="", proof="", url="", owed={}, got={})
 
 
 def _silence_row(backend: Backend, ident: str, silence: Silence, advice: str = "") -> SilenceRow:

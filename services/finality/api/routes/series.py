@@ -69,8 +69,13 @@ def series_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         label: Labels = None,
         retired: Retired = False,
         provisional: Provisional = False,
+        latest: Annotated[
+            bool, Parameter(description="Wait for the changes of contracts and settings from the last few seconds.")
+        ] = False,
     ) -> SeriesPage:
         """Lists recurring jobs with their status and recent runs: failing first, then late, running and ok."""
+        if latest:
+            operations.read_latest_changes(backend)
         labels = parse_labels(filter(None, label or ()))
         return operations.list_series(
             caller_of(request),

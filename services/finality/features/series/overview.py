@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from functools import cached_property, partial
+from operator import attrgetter
 from typing import Any, Literal, NamedTuple
 
 from finality.clock import rfc3339
@@ -17,7 +18,7 @@ from finality.features.series.contract_pauses import paused_since
 from finality.features.series.destinations import Subject, chosen, has_declined
 from finality.features.series.documents import SeriesBreak, SeriesSettings, SharedSeries, break_document
 from finality.features.series.profile import Routing
-from finality.features.series.records import BREAKS, EXCUSES, SETTINGS, SHARES, Break, Settings
+from finality.features.series.records import BREAKS, EXCUSES, SETTINGS, SHARES, Break, Excuse, Settings
 from finality.features.series.rename_detection import successor_of
 from finality.features.series.settings_lookup import Registry, member_labels, profile_of
 from finality.index.find_series import RecentRun, SeriesQuery
@@ -32,6 +33,7 @@ from finality.index.series_queries import (
     first_runs_after,
     latest_real_runs,
     running_rows,
+    series_and_contracts,
     series_heads,
     settling_rows,
 )
@@ -70,6 +72,13 @@ class Overview:
         self.contracts = contracts
         self.notifies_no_one = notifies_no_one
         self._is_success = is_success
+        self._runs: dict[Row, StoredRun] = {}
+
+    def run_of(self, row: Row) -> StoredRun:
+        """Return `row.run`. It is decoded only once, so the caller must not change it."""
+        if row not in self._runs:
+            self._runs[row] = row.run
+        return self._runs[row]
 
     def page(
         self, query: SeriesQuery, selection: Selection, limit: int, offset: int
@@ -79,11 +88,12 @@ class Overview:
             found, states = self.jobs.series(query, limit, offset)
             return list(map(self._with_shown_states, found)), states, 0
         heads, retired = self._heads(query, selection)
-        shown = sorted(
-            (head for head in heads if query.status in ("", STATUS_OF[head.state])), key=lambda head: head.rank
-        )
-        rows = [self.find(head.tenant, head.name) for head in shown[offset : offset + limit]]
-        return list(filter(None, rows)), Counter(head.state for head in heads), retired
+        matching = [head for head in heads if query.status == STATUS_OF[head.state]] if query.status else heads
+        ids = {head[:2]: head.id for head in sorted(matching, key=attrgetter("rank"))[offset : offset + limit]}
+        found, _ = self.jobs.series(SeriesQuery(ids=tuple(ids.values())), len(ids))
+        rows = {row[:2]: row for row in found}
+        shown = [self._as_judged(rows[place]) for place in ids if place in rows]
+        return shown, Counter(map(attrgetter("state"), heads)), retired
 
     def heads(self, query: SeriesQuery, selection: Selection) -> list[SeriesHead]:
         """Return all matching series of any status, each in the state that `page` gives it."""
@@ -91,23 +101,31 @@ class Overview:
 
     def _heads(self, query: SeriesQuery, selection: Selection) -> tuple[list[SeriesHead], int]:
         heads = self.jobs.ask(series_heads, query._replace(status=""), bool(selection.labels))
-        heads = [head for head in heads if head[:2] not in self._deleted and self._is_selected(head, selection)]
-        retired = sum(head[:2] in self._retired for head in heads)
-        return [self._judged(head) for head in heads if (head[:2] in self._retired) == selection.retired], retired
+        if self._deleted or selection.owner or selection.labels:
+            heads = [head for head in heads if head[:2] not in self._deleted and self._is_selected(head, selection)]
+        retired = 0
+        if self._retired or selection.retired:
+            retired = sum(head[:2] in self._retired for head in heads)
+            heads = [head for head in heads if (head[:2] in self._retired) == selection.retired]
+        names = {name for _, name in self._with_dismissals | self._with_successes}
+        return [self._judged(head) if head.name in names else head for head in heads], retired
 
     def find(self, tenant: str, name: str) -> SeriesRuns | None:
         """Return one series, even if it is retired, or None if it is unknown or deleted."""
         if (tenant, name) in self._deleted:
             return None
         rows, _ = self.jobs.series(SeriesQuery(None, tenant, name), 1)
-        if rows and (worst := self._worst(tenant, name, rows[0].worst.state)):
-            rows[0] = rows[0]._replace(worst=worst)
-        return self._with_shown_states(rows[0]) if rows else None
+        return self._as_judged(rows[0]) if rows else None
+
+    def is_excused(self, run: RecentRun) -> bool:
+        """Whether an excuse covers one of a series' recent runs."""
+        row = self.jobs.job(run.key) if run.key in self._excuses else None
+        return row is not None and self.registry.excuse_of(row.run) is not None
 
     def last_real_run(self, row: SeriesRuns) -> StoredRun | None:
         """Return the latest run of a series that took place, or None if it has only missed slots."""
         if not is_placeholder_key(row.runs[0].key):
-            return row.latest.run
+            return self.run_of(row.latest)
         keys = self.jobs.ask(latest_real_runs, row.tenant, row.name, LATEST, {}, 1)
         return next((found.run for found in map(self.jobs.job, keys) if found), None)
 
@@ -134,13 +152,13 @@ class Overview:
         """The name and the contract of each matching series that has a schedule, but neither a run nor a miss."""
         if query.status or selection.retired or self.jobs.catching_up or not self.contracts.scheduled:
             return
-        heads = self.jobs.ask(series_heads, SeriesQuery(query.tenants, query.tenant))
-        known = {head[:2] for head in heads} | self._retired
-        used = {(head.tenant, head.contract) for head in heads}
-        for (tenant, selected), place in sorted(self.contracts.scheduled.items()):
+        known, used = self.jobs.ask(series_and_contracts)
+        scheduled = self.contracts.scheduled
+        for tenant, selected in sorted(scheduled.keys() - known.difference(self.registry.aliases.former)):
+            place = scheduled[tenant, selected]
             name = self.registry.aliases.current(tenant, selected)
             is_visible = query.tenant in ("", tenant) and (query.tenants is None or tenant in query.tenants)
-            is_new = (tenant, name) not in known and place not in used
+            is_new = (tenant, name) not in known and (tenant, name) not in self._retired and place not in used
             if is_visible and is_new and searchable(query.text) in searchable(name):
                 profile, labels = self.registry.describe(tenant, name, self.contracts[place], {})
                 if selection.owner in ("", profile.owner) and selection.labels.items() <= labels.items():
@@ -171,7 +189,7 @@ class Overview:
 
     def contract_of_row(self, tenant: str, name: str, row: SeriesRuns | None) -> Contract | None:
         """Return the contract of a series, given the result of `find`."""
-        return self.contract_of(tenant, name, row.worst.row.run.contract[0] if row else "")
+        return self.contract_of(tenant, name, self.run_of(row.worst.row).contract[0] if row else "")
 
     def routing(
         self,
@@ -307,11 +325,15 @@ class Overview:
         return [one for one in periods if any(one.applies_to(member_labels(member.row.run)) for member in members)]
 
     @cached_property
+    def _excuses(self) -> dict[str, Excuse]:
+        return EXCUSES.all(self.registry.notes, self.registry.now_ns())
+
+    @cached_property
     def _with_dismissals(self) -> set[tuple[str, str]]:
         notes = self.registry.notes
         now_ns = self.registry.now_ns()
         current = self.registry.aliases.current
-        excused = {(one.tenant, current(one.tenant, one.series)) for one in EXCUSES.all(notes, now_ns).values()}
+        excused = {(one.tenant, current(one.tenant, one.series)) for one in self._excuses.values()}
         return excused | {(one.tenant, current(one.tenant, one.name)) for one in BREAKS.all(notes, now_ns).values()}
 
     @cached_property
@@ -319,6 +341,11 @@ class Overview:
         """The running series whose status comes from a run that is shown as succeeded."""
         runs = (row.run for row in self.jobs.ask(running_rows)) if self._is_success else ()
         return {(run.origin[0], run.group) for run in runs if self.state_of(run, "running") == "succeeded"}
+
+    def _as_judged(self, series: SeriesRuns) -> SeriesRuns:
+        if worst := self._worst(series.tenant, series.name, series.worst.state):
+            series = series._replace(worst=worst)
+        return self._with_shown_states(series)
 
     def _with_shown_states(self, series: SeriesRuns) -> SeriesRuns:
         return series._replace(runs=list(map(self._as_shown, series.runs))) if self._is_success else series

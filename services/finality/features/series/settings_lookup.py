@@ -65,6 +65,8 @@ class Registry:
 
     def stored[T](self, kind: Collection[T], tenant: str, name: str) -> list[T]:
         """Return the records of one kind under all names of a series. That of the current name comes last."""
+        if not kind.changes(self.notes):
+            return []
         found = (kind.get(self.notes, series_id(tenant, key), self.now_ns()) for key in self.aliases.keys(tenant, name))
         return [one for one in found if one is not None]
 

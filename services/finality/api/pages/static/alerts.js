@@ -142,7 +142,7 @@ async function endedAlerts(alerts) {
   const open = alerts.map((alert) => alert.id).join()
   if (ident && alerts.some((alert) => alert.id === ident)) return []
   if (ident || recent?.open !== open || Date.now() - recent.at > KEPT) {
-    recent = { open, at: Date.now(), alerts: await orRefused(`/job-alerts${query({ ended: true, alert: ident })}`) }
+    recent = { open, at: Date.now(), alerts: await orRefused(`/job-alerts${query({ ended: true, alert: ident, brief: !ident })}`) }
   }
   return recent.alerts
 }
@@ -163,7 +163,7 @@ const rerunChoices = (alert) => (canRerun(alert) ? orRefused(`/actions${query({ 
 
 async function load() {
   // A search also finds the alerts that are sent as part of another one.
-  const wanted = ident ? { incident: ident } : { merged: Boolean(filters.text || filters.cause) }
+  const wanted = ident ? { incident: ident } : { merged: Boolean(filters.text || filters.cause), brief: true }
   const [alerts, silences, session, summary] = await askAll(`/job-alerts${query(wanted)}`, '/silences', '/session', '/summary?broken=false')
   for (const part of [alerts, silences]) if (part instanceof Refused) throw part
   const shown = alerts.find((alert) => alert.id === ident)

@@ -226,7 +226,7 @@ function draw(data) {
 
 async function loadLists(wanted) {
   const { tenant, owner, label } = wanted
-  const parts = await askAll(`/series${query({ ...wanted, cursor, ...PROVISIONAL })}`, `${OTHERS}&unmet=true`, '/summary?broken=false', '/job-alerts?merged=false', '/silences', '/session',
+  const parts = await askAll(`/series${query({ ...wanted, cursor, ...PROVISIONAL })}`, `${OTHERS}&unmet=true`, '/summary?broken=false', '/job-alerts?merged=false&brief=true', '/silences', '/session',
     `/approvals${query({ tenant, owner, label })}`, `/at-risk${query({ tenant, owner, label })}`, '/series/shared')
   for (const part of parts.slice(0, 2)) if (part instanceof Refused) throw part
   return parts
