@@ -10,8 +10,8 @@ from typing import Any
 import typer
 
 from finality.api.declarations.jobs import ListedAttempt
+from finality.cli.job_table import short_error
 from finality.cli.output import plain, show_table
-from finality.cli.recorded_jobs import short_error
 from finality.clock import NS_PER_MS, rfc3339, show_moment
 from finality.core.contracts.quantity import format_duration, parse_duration
 from finality.core.event import ENDED

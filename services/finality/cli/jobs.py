@@ -1,182 +1,34 @@
-"""`finality jobs`: lists jobs, shows their outcomes and proofs, and quarantines and reruns them."""
+"""`finality jobs`: shows outcomes and proofs, and quarantines and reruns jobs."""
 
 from __future__ import annotations
 
-import sys
-import time
-from collections.abc import Iterator, Mapping
-from contextlib import closing
-from enum import StrEnum
-from json import dumps
-from math import inf
+from collections.abc import Mapping
 from typing import Annotated, Any
 
 import typer
-from msgspec.structs import replace
 
 from finality.api.declarations import jobs as operations
-from finality.api.declarations.jobs import JobSelection, ListedJob, checked_key
+from finality.api.declarations.jobs import checked_key
+from finality.cli import job_list
 from finality.cli.excuses import excuse
 from finality.cli.job_attempts import show_amendments, show_attempts
 from finality.cli.job_logs import logs
 from finality.cli.open_jobs import close as close_jobs
 from finality.cli.open_jobs import limit as limit_jobs
 from finality.cli.output import AsJson, plain, show_json, show_notes, show_table
-from finality.cli.recorded_jobs import short_error, show_filled
 from finality.cli.redact import redact
 from finality.cli.target import Target, with_target
-from finality.client import Refused
-from finality.clock import NS_PER_MS, SystemClock, moment_of, show_moment
+from finality.clock import NS_PER_MS
 from finality.core.contracts.quantity import format_duration, parse_duration
 from finality.core.error_line import in_original_order
-from finality.core.errors import UsageError
 from finality.core.jobs.describing.entry_fields import NAMING
-from finality.core.jobs.entry_flags import CUT_SHORT
-from finality.core.jobs.outcome import OUTCOMES
-from finality.core.results.job_filter import OPEN, find_jobs
 from finality.index.unproven_advice import what_to_send
-from finality.runtime.run_loop import patiently
-from finality.runtime.service_log import SERVICE_LOG, tell_troubles
 from finality.runtime.stderr_messages import note
 
 __all__ = ["app", "checked_key"]
 
 app = typer.Typer(no_args_is_help=True, help="List and inspect jobs: outcomes, unmet requirements and proofs.")
-_COLUMNS = ("job", "ended (UTC)", "phase", "outcome", "not met")
-
-
-class _Order(StrEnum):
-    KEY = "key"
-    NEWEST = "newest"
-
-
-def _outcome_names(begin: str) -> list[str]:
-    return [word for word in (*OUTCOMES, OPEN) if word.startswith(begin)]
-
-
-@app.command("list")
-@with_target()
-def list_jobs(
-    target: Target,
-    pattern: Annotated[
-        str, typer.Argument(help="Only jobs whose key matches. * matches any text; a plain word matches anywhere.")
-    ] = "",
-    tenant: Annotated[str, typer.Option(help="Only jobs of this tenant.")] = "",
-    source: Annotated[str, typer.Option(help="Only jobs from this source, such as dbt.")] = "",
-    name: Annotated[
-        str, typer.Option(help="Only jobs whose name or series matches, written like the key pattern.")
-    ] = "",
-    outcome: Annotated[
-        str, typer.Option(help="Only this outcome; OPEN for jobs that have none.", autocompletion=_outcome_names)
-    ] = "",
-    since: Annotated[
-        str, typer.Option(help="Only jobs that ended within a duration (2h) or since a time (2026-03-10).")
-    ] = "",
-    follow: Annotated[bool, typer.Option("--follow", "-f", help="Keep printing new outcomes until Ctrl-C.")] = False,
-    limit: Annotated[int, typer.Option(help="Maximum number to show; 0 = all.", min=0)] = 50,
-    json: Annotated[
-        bool, typer.Option("--json", help="Print one JSON document, or one per line with --follow.")
-    ] = False,
-    order: Annotated[
-        _Order | None,
-        typer.Option(help="By key, or by end with open jobs last. Default: newest in the table, key with --json."),
-    ] = None,
-) -> None:
-    """List jobs and their outcomes. The table starts with the job that ended last.
-
-    Example: finality jobs list 'acme/*/training/*' --outcome VIOLATED --since 1d
-    """
-    moment = moment_of(since, SystemClock().wall_ns()) if since else 0
-    selection = JobSelection(pattern, tenant, source, outcome, moment, name)
-    if follow:
-        if order is not None:
-            raise UsageError("--follow prints outcomes as they arrive; omit --follow or --order")
-        if outcome.upper() == OPEN:
-            raise UsageError("--follow shows new outcomes, and open jobs have none; omit --follow or --outcome OPEN")
-        for job in (_follow_api if target.client else _follow_log)(target, selection, limit):
-            sys.stdout.write((dumps(job, sort_keys=True) if json else _line(job)) + "\n")
-            sys.stdout.flush()
-        return
-    found = _listing(target, selection, limit, order or (_Order.KEY if json else None))
-    if json:
-        show_json({"jobs": found.jobs, "read_model": found.read_model, "total": found.total})
-        return
-    rows = [dict(zip(_COLUMNS, _row(job), strict=True)) | _names(job) for job in found.jobs]
-    show_filled((_COLUMNS[0], "name", *_COLUMNS[1:], "message"), rows)
-    if len(rows) < found.total:
-        typer.echo(f"{len(rows)} of {found.total}; --limit 0 shows all")
-    show_notes(found.notes)
-
-
-def _listing(target: Target, selection: JobSelection, limit: int, order: _Order | None) -> operations.JobListing:
-    """List jobs in the given order. The default is newest first, or by key if the API is too old to support that."""
-    if order is not _Order.KEY:
-        try:
-            return target.run(operations.list_jobs_by_key, selection, limit, order="newest")
-        except Refused as error:
-            if order is not None or "unknown field `order`" not in error.detail:
-                raise
-    return target.run(operations.list_jobs_by_key, selection, limit)
-
-
-def _names(job: ListedJob) -> dict[str, str]:
-    return {"name": job["name"] or job["series"], "message": job["message"]}
-
-
-def _row(job: ListedJob) -> tuple[str, str, str, str, str]:
-    """Return a job's table row. The time is shown to the minute, which leaves more space for the key."""
-    ended = show_moment(int(job["ended"]))[: len("2026-03-10 02:30")] if job["ended"] else "-"
-    return job["key"], ended, job["phase"], _standing(job), ", ".join(job["delta"]) or "-"
-
-
-def _line(job: ListedJob) -> str:
-    key, ended, _, outcome, unmet = _row(job)
-    details = "  ".join(filter(None, (unmet, job["name"] or job["series"], short_error(job["message"]))))
-    return plain(f"{ended:<16}  {outcome:<9}  {key}  {details}")
-
-
-def _follow_api(target: Target, selection: JobSelection, limit: int) -> Iterator[ListedJob]:
-    found = target.run(operations.list_jobs_by_key, selection, limit, ended_only=True)
-
-    def poll() -> operations.JobListing:
-        return target.run(operations.list_new_outcomes, replace(selection, since=0), found.position)
-
-    while True:
-        yield from found.jobs
-        position = found.position
-        found = patiently(poll, SERVICE_LOG, inf)
-        SERVICE_LOG.look()
-        if found.position == position:
-            time.sleep(1)
-
-
-def _follow_log(target: Target, selection: JobSelection, limit: int) -> Iterator[ListedJob]:
-    """Follow the certified log directly, which needs Kafka access but no job index."""
-    from finality.api.operations.jobs import job_document
-    from finality.site.jobs import JobFeed, latest_entries
-
-    wanted = selection.compiled()
-    coming = replace(selection, since=0).compiled()
-    site = target.backend.opened()
-    latest = latest_entries(site)
-    ended = [job for job in find_jobs(latest.jobs, wanted) if job.word.outcome]
-    yield from map(job_document, ended[: limit or None])
-    feed = target.resources.enter_context(closing(JobFeed(site, latest)))
-    tell_troubles("kafka_away", site.name, feed.reader)
-    while True:
-        for job in patiently(lambda: feed.poll(0.5), SERVICE_LOG, inf):
-            if job.word.outcome and coming.takes(job.key, job.word):
-                yield job_document(job)
-        SERVICE_LOG.look()
-
-
-def _standing(job: Mapping[str, Any]) -> str:
-    """Return a job's outcome for display, or else "quarantined" or "open"."""
-    if miss := job.get("standing_miss"):
-        return f"{job['outcome']}, still {miss}"
-    if CUT_SHORT in job["marks"]:
-        return f"{job['outcome']}, a miss"
-    return job["outcome"] or ("quarantined" if "QUARANTINED" in job["marks"] else "open")
+app.registered_commands += job_list.app.registered_commands
 
 
 @app.command()
@@ -202,7 +54,7 @@ def _print_job(answer: Mapping[str, Any]) -> None:
     for field in NAMING:
         for number, line in enumerate(in_original_order(answer[field]).strip().splitlines()):
             typer.echo(plain(f"{'' if number else field:8} {line}"))
-    typer.echo(f"{answer['key']}\n  {answer['phase']}, {_standing(answer)}, contract {answer['contract'][0]}")
+    typer.echo(f"{answer['key']}\n  {answer['phase']}, {job_list.standing(answer)}, contract {answer['contract'][0]}")
     if excused := answer.get("excuse"):
         typer.echo(plain(f"  excused by {excused['by']} at {excused['at']}: {excused['reason']}"))
     if answer["labels"]:

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 # These commands do not load their whole group. The status works through the API, without the clients of Kafka and
 # Redis, and a failover's start-up counts towards the recovery time. People list and show jobs all day.
 _OWN_MODULES = {
-    ("jobs", "list"): "jobs",
+    ("jobs", "list"): "job_list",
     ("jobs", "show"): "jobs",
     ("site", "status"): "site_status",
     ("site", "failover"): "site_takeover",

@@ -6,16 +6,15 @@ With `--json`, standard output holds only the document. Notes and progress go to
 from __future__ import annotations
 
 import json
+import os
 import sys
 from collections.abc import Collection, Sequence
+from shutil import get_terminal_size
 from typing import Annotated, Any
 
 import msgspec
 import typer
-from rich.cells import cell_len
-from rich.console import Console
-from rich.table import Table
-from rich.text import Text
+from rich.cells import cell_len, set_cell_size
 
 from finality.runtime.stderr_messages import note
 
@@ -56,19 +55,30 @@ def show_table(columns: Sequence[str], rows: Sequence[Sequence[object]]) -> None
     widths = [max(map(cell_len, column)) for column in zip(columns, *cells, strict=True)]
     gaps = _GAP * (len(columns) - 1)
     if sys.stdout.isatty():
-        widths = _fitted(widths, Console().width - gaps, {row[0] for row in cells})
-    console = Console(width=sum(widths) + gaps, height=len(rows) + 1, highlight=False)
-    table = Table(box=None, pad_edge=False, show_edge=False, padding=(0, _GAP, 0, 0))
-    for place, column in enumerate(columns):
-        numbers = bool(rows) and all(isinstance(row[place], int) for row in rows)
-        table.add_column(Text(column), width=widths[place], justify="right" if numbers else "left", no_wrap=True)
-    for row in cells:
-        table.add_row(
-            *[Text(_cut(cell, width), _COLOURS.get(cell, "")) for cell, width in zip(row, widths, strict=True)]
-        )
-    with console.capture() as capture:
-        console.print(table)
-    sys.stdout.write("\n".join(line.rstrip() for line in capture.get().splitlines()) + "\n")
+        widths = _fitted(widths, get_terminal_size().columns - gaps, {row[0] for row in cells})
+    are_numbers = [bool(rows) and all(isinstance(row[place], int) for row in rows) for place in range(len(columns))]
+    has_colours = _has_colours()
+    lines = []
+    for row in (columns, *cells):
+        parts = []
+        for cell, width, is_number in zip(row, widths, are_numbers, strict=True):
+            text = _cut(cell, width)
+            padding = " " * (width - cell_len(text))
+            if has_colours and text:
+                text = typer.style(text, bold=True) if row is columns else _coloured(text, cell)
+            parts.append(padding + text if is_number else text + padding)
+        lines.append((" " * _GAP).join(parts).rstrip() + "\n")
+    sys.stdout.write("".join(lines))
+
+
+def _has_colours() -> bool:
+    if os.environ.get("NO_COLOR") or os.environ.get("TERM") in ("dumb", "unknown"):
+        return False
+    return bool(os.environ.get("FORCE_COLOR")) or sys.stdout.isatty()
+
+
+def _coloured(text: str, cell: str) -> str:
+    return typer.style(text, _COLOURS[cell]) if cell in _COLOURS else text
 
 
 def _fitted(widths: list[int], room: int, names: Collection[str]) -> list[int]:
@@ -93,7 +103,7 @@ def _cut(cell: str, width: int) -> str:
         return cell
     head = (width - 1) // 3
     tail = width - 1 - head
-    return f"{cell[:head]}…{cell[len(cell) - tail :]}"
+    return f"{set_cell_size(cell, head)}…{set_cell_size(cell[::-1], tail)[::-1]}"
 
 
 def plain(text: str) -> str:

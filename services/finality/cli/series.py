@@ -284,7 +284,7 @@ def shared(target: Target, as_json: AsJson = False) -> None:
 
 @routed("series:list_series")
 def _list_series(client: Finality, /, limit: int, **filters: Any) -> SeriesPage:
-    pages = client.series_pages(**filters)
+    pages = client.series_pages(**filters, page_size=limit)
     first = next(pages)
     rows = chain(first.series, chain.from_iterable(page.series for page in pages))
     return msgspec.structs.replace(first, series=list(islice(rows, limit)))

@@ -34,7 +34,21 @@ _API_HELP = "URL of the API to use instead of Kafka. Default: FINALITY_URL, if n
 _TOKEN_HELP = "File that contains the API token. Default: the token in FINALITY_TOKEN."
 # The API of a local site gives the same answer to these, at half the cost of loading the clients and reading Kafka.
 _DAILY_QUERIES = frozenset(
-    {"list_jobs_by_key", "show_job", "show_output", "show_series", "list_contracts", "show_contract", "list_job_alerts"}
+    {
+        "explain_notifications",
+        "explain_run",
+        "list_changes",
+        "list_contracts",
+        "list_expected_runs",
+        "list_job_alerts",
+        "list_jobs_by_key",
+        "list_series",
+        "show_contract",
+        "show_destinations",
+        "show_job",
+        "show_output",
+        "show_series",
+    }
 )
 _OPTIONS: dict[str, tuple[Any, Any]] = {
     "site": (Annotated[str, typer.Option(help="Site to use. Default: the active site.")], ""),

@@ -140,12 +140,15 @@ class Finality(Operations):
         owner: str = "",
         labels: Mapping[str, str] | None = None,
         retired: bool = False,
+        page_size: int = _PAGE,
     ) -> Iterator[SeriesPage]:
         """Yield the matching series page by page.
 
-        The first page also lists series that have a schedule but no run yet.
+        The first page also lists series that have a schedule but no run yet. Every earlier change of a contract or a
+        setting is included.
         """
-        question: dict[str, object] = {"limit": _PAGE, "tenant": tenant, "status": status, "text": text, "owner": owner}
+        question: dict[str, object] = {"tenant": tenant, "status": status, "text": text, "owner": owner}
+        question |= {"limit": min(page_size, _PAGE), "latest": "true"}
         question |= {"label": list(map("=".join, (labels or {}).items())), "retired": str(retired).lower()}
         while True:
             page = self._ask(f"/series?{urlencode(question, doseq=True)}", SeriesPage)

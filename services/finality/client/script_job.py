@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import inspect
 import logging
 import os
@@ -62,6 +61,8 @@ class ReportedBlock:
         """Report the end of the run on a worker thread, because that can take seconds and must not block the event
         loop.
         """
+        import asyncio  # It is slow to import, and most programs never get here.
+
         try:
             sending = asyncio.get_running_loop().run_in_executor(None, self.__exit__, kind, error, frames)
         except RuntimeError:  # The loop is shutting down, or belongs to another library.

@@ -10,7 +10,7 @@ from unittest.mock import Mock
 import pytest
 from typer.testing import CliRunner
 
-from finality.cli import jobs
+from finality.cli import job_list, jobs
 from finality.cli.job_attempts import show_amendments, show_attempts
 from finality.core.errors import UsageError
 from finality.core.event import ORDER_LABEL
@@ -116,7 +116,7 @@ def test_only_the_latest_amendments_are_printed(capsys):
 @pytest.mark.parametrize(("marks", "shown"), [([], "CANCELLED"), (["CUT_SHORT"], "CANCELLED, a miss")])
 def test_the_list_says_if_a_cancelled_run_is_a_miss(marks, shown):
     job = {"key": JOB, "ended": "", "phase": "CANCELLED", "outcome": "CANCELLED", "delta": {}, "marks": marks}
-    assert jobs._row(job)[3] == shown
+    assert job_list._row(job)[3] == shown
 
 
 def test_an_attempt_names_its_rerun(tmp_path, capsys):

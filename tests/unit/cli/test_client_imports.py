@@ -40,8 +40,8 @@ def test_a_failover_starts_without_the_sources_the_verifier_and_the_api_client()
     [
         ("--version", {"typer", "rich", "msgspec"}),
         ("--help", {"typer", "msgspec"}),
-        ("jobs list --help", {"finality.sources.registry", "finality.verify", "finality.index.write_index"}),
-        ("series show --help", {"finality.sources.registry", "finality.plugins"}),
+        ("jobs list --help", {"finality.sources", "finality.verify", "finality.core.contracts.contract", "asyncio"}),
+        ("series show --help", {"finality.sources", "finality.plugins", "finality.core.contracts.contract"}),
     ],
 )
 def test_a_daily_command_loads_only_what_it_uses(words, unused):

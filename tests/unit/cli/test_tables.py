@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import sys
 
 import pytest
+from rich.cells import cell_len
 
 from finality.cli.output import show_table
 
@@ -53,3 +55,22 @@ def test_truncation_never_makes_two_keys_identical(on_terminal):
 def test_piped_output_is_not_truncated(capsys):
     show_table(("job", "not met"), [(KEY * 5, "x" * 200), ("a", "b")])
     assert capsys.readouterr().out.splitlines()[1] == f"{KEY * 5}  {'x' * 200}"
+
+
+def test_wide_characters_are_aligned_and_cut_by_their_width(on_terminal):
+    lines = on_terminal(("日本語", 7, "界" * 100), ("abc", 12, "short"))
+    assert lines[0].startswith("日本語     7  界")
+    assert lines[1] == "abc       12  short"
+    assert cell_len(lines[0]) <= COLUMNS
+
+
+@pytest.mark.parametrize(
+    ("variables", "is_terminal", "is_coloured"),
+    [({}, True, True), ({}, False, False), ({"NO_COLOR": "1"}, True, False), ({"TERM": "dumb"}, True, False)],
+)
+def test_only_a_terminal_that_wants_colours_gets_them(monkeypatch, capsys, variables, is_terminal, is_coloured):
+    monkeypatch.setattr(os, "environ", {"TERM": "xterm"} | variables)
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: is_terminal)
+    show_table(("outcome", "job"), [("EXPIRED", "a"), ("open", "b")])
+    expired = "\x1b[31mEXPIRED\x1b[0m" if is_coloured else "EXPIRED"
+    assert capsys.readouterr().out.splitlines()[1:] == [f"{expired}  a", "open     b"]

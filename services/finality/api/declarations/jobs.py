@@ -1,6 +1,6 @@
 """The declarations of the operations on jobs."""
 
-from typing import Annotated, Any, Literal, NotRequired, TypedDict
+from typing import TYPE_CHECKING, Annotated, Any, Literal, NotRequired, TypedDict
 
 import msgspec
 
@@ -8,7 +8,9 @@ from finality.api.declarations.actions import ActionRequest
 from finality.api.declarations.operation import Wait, operation
 from finality.core.errors import UsageError
 from finality.core.job_key import is_job_key
-from finality.core.results.job_filter import JobFilter
+
+if TYPE_CHECKING:
+    from finality.core.results.job_filter import JobFilter
 
 Count = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
 JobOrder = Literal["key", "newest"]
@@ -36,6 +38,8 @@ class JobSelection(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     def compiled(self) -> JobFilter:
         """Return the selection as a `JobFilter`. Raises `UsageError` for a filter that no job can match."""
+        from finality.core.results.job_filter import JobFilter  # It loads the state machine, which no client needs.
+
         return JobFilter(*msgspec.structs.astuple(self))
 
 

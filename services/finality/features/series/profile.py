@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
-from finality.core.contracts.contract import Contract
 from finality.core.contracts.descriptive_fields import PROFILE_FIELDS
 from finality.core.errors import UsageError
 from finality.index.search_text import tag_of
+
+if TYPE_CHECKING:
+    from finality.core.contracts.contract import Contract
 
 SEVERITIES = ("critical", "error", "", "warning", "info")  # A series without one is more urgent than a warning.
 MAX_LABELS = 16

@@ -10,7 +10,7 @@ from finality.api.caller_identity import Principal
 from finality.api.http.job_responses import job_of
 from finality.api.operations import jobs
 from finality.api.operations.caller import Caller
-from finality.cli.jobs import _row
+from finality.cli.job_list import _row
 from finality.core.event import ORDER_LABEL
 from finality.core.hashing import encode
 from finality.core.log.genesis import FOLD_VERSION
