@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import json
+import os
 import re
 import subprocess
 import sys
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from pathlib import Path
 
 from bench.bench_builds import Build
@@ -17,6 +19,7 @@ from serve.served import request
 from support.waiting import until
 from support.web.alert_receivers import SECRET, WebhookServer
 
+_TICKS = os.sysconf("SC_CLK_TCK")
 _CONTRACTS = 20
 _DEADLINE_S = 10
 _LATE = {
@@ -48,6 +51,16 @@ def cpu_s_of_all(pids: Iterable[int]) -> float:
     return sum(time.clock_gettime((~pid << 3) | 2) for pid in pids)  # Linux derives the clock's ID from the PID.
 
 
+def cpu_s_of_family(pid: int) -> float:
+    """The CPU time of a process and its descendants, including those that have exited."""
+    used_s = 0.0
+    for member in family_of([pid]):
+        with suppress(OSError, IndexError):  # It has just exited.
+            fields = _text_of(Path(f"/proc/{member}/stat")).rpartition(")")[2].split()
+            used_s += cpu_s_of_all([member]) + (int(fields[13]) + int(fields[14])) / _TICKS
+    return used_s
+
+
 def proportional_mb(pids: Iterable[int]) -> float:
     """The resident memory of processes, in which each shared page counts in proportion."""
     texts = [Path(f"/proc/{pid}/smaps_rollup").read_text() for pid in pids]
@@ -58,9 +71,9 @@ class LocalSite:
     """Starts at once. `pids` lists its processes from the time it is ready."""
 
     def __init__(self, folder: Path, build: Build) -> None:
-        folder.mkdir()
-        self._folder = folder
-        self._build = build
+        folder.mkdir(exist_ok=True)
+        self.folder = folder
+        self.build = build
         self._receiver = WebhookServer(lambda: time.time_ns() // 10**6)
         settings = f'[alerts.receivers.hook]\nkind = "webhook"\nurl = "{self._receiver.url}"\nkey = "{SECRET}"\n'
         (folder / "finality.toml").write_text(settings)
@@ -68,23 +81,28 @@ class LocalSite:
         self._served = start(folder, "serve", "serve", "--local", variables=build.variables)
         self.pid = self._served.process.pid
         self.pids: list[int] = []
+        self.url = ""
         self.ping_url = ""
 
     def await_start(self) -> float:
         """Return the seconds from the start until it has accepted a ping and is ready."""
-        self.ping_url = f"{self._served.url}/api/v1/ping"
+        self.url = self._served.url
+        self.ping_url = f"{self.url}/api/v1/ping"
         until(lambda: request(f"{self.ping_url}/first")[0] < 300, "the first ping")
-        until(lambda: self._served.page("/readyz")[0] == 200, "readiness")
+        until(lambda: self._served.page("/readyz")[0] == 200, "readiness", timeout_s=600)
         took_s = time.monotonic() - self._began
         self.pids = family_of([self.pid])
         return took_s
 
     def apply_contracts(self) -> None:
         """Apply daily schedules whose next slot is hours away, and one short deadline."""
-        documents = [*daily_contracts(_CONTRACTS, 0, (time.gmtime().tm_hour + 12) % 24, 120), _LATE]
-        (self._folder / "contracts.yaml").write_text("\n---\n".join(map(json.dumps, documents)))
-        command = [sys.executable, "-m", "finality", "contracts", "apply", "contracts.yaml"]
-        done = subprocess.run(command, cwd=self._folder, env=self._build.variables, capture_output=True, check=False)
+        self.apply([*daily_contracts(_CONTRACTS, 0, (time.gmtime().tm_hour + 12) % 24, 120), _LATE])
+
+    def apply(self, documents: Iterable[Mapping[str, object]]) -> None:
+        """Write contracts to `contracts.yaml`, and apply that file."""
+        (self.folder / "contracts.yaml").write_text("\n---\n".join(map(json.dumps, documents)))
+        command = [sys.executable, "-m", "finality", "contracts", "apply", "contracts.yaml", "--wait", "600"]
+        done = subprocess.run(command, cwd=self.folder, env=self.build.variables, capture_output=True, check=False)
         assert done.returncode == 0, done.stderr[-500:]
 
     def failure_s(self, number: int) -> float:

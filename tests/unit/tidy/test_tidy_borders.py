@@ -204,6 +204,7 @@ THREADS = {
     "tests/bench/traffic.py": "eight clients send at once",
     "tests/bench/bench_traffic.py": "two builds get their traffic at once",
     "tests/bench/bench_wide_site.py": "two sizes are measured at once",
+    "tests/bench/bench_daily_use.py": "two sites are measured at once",
     "tests/bench/bench_local.py": "two sites get their pings at once",
     "tests/bench/bench_causes.py": "each analysis has its own process, to measure its peak memory",
     "tests/unit/tidy/test_tidy_borders.py": "names them",
