@@ -18,6 +18,7 @@ import pytest
 
 from finality.core.log.genesis import FOLD_VERSION
 from finality.core.notes import FORGOTTEN_NS
+from finality.features.alerts.outbox.miss_records import RETENTION_MS
 from finality.kafka.client.connection import KafkaSettings
 from finality.settings import load_context
 from serve.local_site import local_site, sign_in
@@ -275,6 +276,11 @@ def is_retained(moment: str) -> bool:
     return seconds_until(moment) + FORGOTTEN_NS / 1e9 > DAY_S
 
 
+def may_lack_receipts(managed: Managed) -> bool:
+    """Whether the receipts of a sample's ended misses, which are kept for a week, have less than a day left."""
+    return seconds_until(managed.paused) + RETENTION_MS / 1e3 < DAY_S
+
+
 def without_expired(changes: list[dict[str, Any]]) -> list[dict[str, Any]]:
     """Changes that are stored as notes expire. They are compared until the day before."""
     is_note = {"token", "silence", "source", "setting", "policy", "series", "excuse", "redaction", "summary"}
@@ -302,6 +308,13 @@ def comparable(name: str, document: dict[str, Any], sample: Sample) -> dict[str,
         if sample.managed and not is_retained(sample.managed.pause_end):
             for contract in document["contracts"]:
                 del contract["pauses"]
+        if sample.managed and may_lack_receipts(sample.managed):
+            (told,) = (
+                contract["notifications"] for contract in document["contracts"] if contract["contract"] == "minutely"
+            )
+            told["notified"] += told.pop("unknown")
+            for key in ("median_s", "p95_s", "longest_s"):
+                del told[key]
     return document
 
 
@@ -380,6 +393,8 @@ def check_stored_report(folder: Path, stored: Path, managed: Managed) -> None:
     changed = {part["part"] for part in found["uncertified"] if part["changed"]}
     if not is_retained(managed.pause_end):
         changed.discard("pauses")
+    if may_lack_receipts(managed):
+        changed.discard("notifications")
     assert changed == set()
 
 
