@@ -28,6 +28,7 @@ from finality.features.series.overview import Overview, Selection
 from finality.features.series.profile import Routing
 from finality.features.series.records import EXCUSES
 from finality.index.find_series import SeriesQuery
+from finality.index.run_jobs import jobs_of_run
 
 _CONTRACTS_WAIT_S = 0.5  # A list of series does not wait longer for the schedules in the contracts.
 _MAX_NAME = 512
@@ -223,10 +224,16 @@ def excuse_job(caller: Caller, backend: Backend, job: str, reason: str) -> Excus
 @implements(declared.withdraw_excuse)
 def withdraw_excuse(caller: Caller, backend: Backend, job: str, reason: str = "") -> Excused:
     """Remove the excuse of a run and return it. An alert that it has closed stays closed."""
-    if not _is_visible(caller, job) or (excuse := EXCUSES.get(backend.notes.records, job, backend.now_ns())) is None:
+    excuses = EXCUSES.view(backend.notes.records, backend.now_ns())
+    keys = [job] if _is_visible(caller, job) else []
+    if keys and job not in excuses:  # The run may have been excused under another of its keys.
+        keys = backend.runs.complete_index().ask(jobs_of_run, job).keys
+    found = {key: excuses[key] for key in keys if key in excuses and _is_visible(caller, key)}
+    if not found:
         raise NotFound("no excused job has this key")
-    editor_for(backend, reason).withdraw_excuse(job)
-    return excuse_document(job, excuse)
+    for key in found:
+        editor_for(backend, reason).withdraw_excuse(key)
+    return excuse_document(*found.popitem())
 
 
 def current_overview(backend: Backend) -> Overview:
