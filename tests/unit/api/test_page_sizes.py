@@ -60,7 +60,8 @@ def download(tmp_path_factory):
 def test_the_open_and_the_ended_alerts_fit_one_page(download):
     opened, opened_bytes = download("brief=true")
     ended, ended_bytes = download("brief=true&ended=true")
-    assert (len(opened), len(ended)) == (OPEN, MAX_ENDED)
+    assert len(opened) == OPEN
+    assert len(ended) == MAX_ENDED
     assert opened_bytes + ended_bytes <= 75_000
 
 
