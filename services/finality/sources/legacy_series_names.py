@@ -9,13 +9,16 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterator
+from functools import cached_property
 
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.event import Event
 from finality.core.job_key import parse_job_key
+from finality.core.series_aliases import NO_ALIASES, Aliases
 from finality.sources.base import Headers, Mapped, Source
+from finality.sources.missing_series import NamedSeries
 
 _IN_PREDICATE = re.compile(r"""labels\s*\.\s*(\w+)|labels\s*\[\s*["']([^"']+)["']|["']([^"']+)["']\s+in\s+labels""")
 
@@ -23,7 +26,8 @@ _IN_PREDICATE = re.compile(r"""labels\s*\.\s*(\w+)|labels\s*\[\s*["']([^"']+)["'
 class Dependants:
     """The series and labels that the applied contracts refer to, which ingest must therefore preserve."""
 
-    def __init__(self, contracts: Iterable[Contract] = ()) -> None:
+    def __init__(self, contracts: Collection[Contract] = (), aliases: Aliases = NO_ALIASES) -> None:
+        self.named_series = NamedSeries(contracts, aliases)
         selecting: dict[str, list[Contract]] = defaultdict(list)
         self._named: set[tuple[str, str]] = set()
         self._labels: dict[str, set[str]] = defaultdict(set)
@@ -34,8 +38,12 @@ class Dependants:
             if terms := contract.terms:
                 self._named |= {(term.tenant or contract.tenant, term.series) for term in terms.upstream}
                 self._named |= {(contract.tenant, term.series) for term in terms.followed_by.values()}
-        self._selecting = {tenant: SelectorIndex(own) for tenant, own in selecting.items()}
+        self._by_tenant = selecting
         self.is_empty = not (selecting or self._named)
+
+    @cached_property
+    def _selecting(self) -> dict[str, SelectorIndex]:
+        return {tenant: SelectorIndex(own) for tenant, own in self._by_tenant.items()}
 
     def named_labels(self, tenant: str) -> Collection[str]:
         """The labels that any of the tenant's contracts names."""

@@ -3,30 +3,22 @@
 from __future__ import annotations
 
 import json
-from collections import Counter
-from types import SimpleNamespace
 
 import pytest
 
-from finality.core.event import Event, decode_event
-from finality.core.interfaces import RawRecord, SourcePartition
-from finality.core.log.control_topic import ControlLog
-from finality.core.log.genesis import FOLD_VERSION
-from finality.core.names import Names
-from finality.core.records import COMMAND, FORCED, KIND, Record
+from finality.core.event import decode_event
+from finality.core.records import FORCED
 from finality.features.collectors.kafka_output import Routing
 from finality.features.collectors.systems.base import json_record
 from finality.features.contracts.dry_run import Rehearsal
 from finality.options import CollectorOptions
-from finality.runtime.build_ingest import chooser, sources_of
 from finality.settings import Context
-from finality.sources.applied_contracts import AppliedContracts
 from finality.sources.files import FileRecords
 from finality.sources.gitlab import SOURCE_BRANCH
 from finality.sources.legacy_series_names import Dependants
 from finality.sources.registry import source_by_name
-from finality.workers.ingest.map_batch import BatchMapper, Session
 from support.contract_documents import contract, tree
+from support.ingesting import Ingesting
 
 HOME = {"repository": {"full_name": "a/b"}, "workflow": {"name": "Deploy"}}
 RUN = {"workflow_run": {"id": 7, "name": "Deploy 41", "status": "queued"}, **HOME}
@@ -49,28 +41,6 @@ PERCONA = {
     "metadata": {"name": "cron-shop-1", "namespace": "db", "labels": {"ancestor": "night", "cluster": "shop"}},
     "status": {"state": "Running"},
 }
-
-
-class Ingesting:
-    """Ingest's mapping under the contracts of a control log."""
-
-    def __init__(self) -> None:
-        self.log = ControlLog()
-        context = Context(sites={})
-        self.log.fold = FOLD_VERSION
-        site = SimpleNamespace(names=Names(), context=context)
-        choose = chooser(site, sources_of(context), AppliedContracts(lambda: self.log))
-        self._mapper = BatchMapper(1, choose, {}, 10**6, Counter())
-
-    def command(self, op: str, *headers: tuple[str, bytes], **fields: object) -> None:
-        value = {"epoch": self.log.last[0], "number": self.log.last[1] + 1, "op": op, **fields}
-        self.log.read(Record(0, 0, None, json.dumps(value).encode(), ((KIND, COMMAND), *headers)))
-
-    def event(self, source: str, record: dict) -> Event:
-        place = SourcePartition(Names().raw(source), "A" * 22, 0)
-        batch = [RawRecord(place, Record(0, 0, None, json.dumps(record).encode(), ()))]
-        (out,) = self._mapper.map(batch, {place: Session(0)})
-        return decode_event(out.value)
 
 
 @pytest.mark.parametrize(
