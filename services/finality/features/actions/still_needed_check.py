@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from finality.core.alerts import ITEM_SET_ASIDE
 from finality.core.interfaces import Clock
-from finality.core.note_collections import Collection, Expiry
+from finality.core.note_collections import Collection, Expiry, after_days
 from finality.core.notes import Notes
 from finality.features.actions.action_request import Order
 from finality.runtime.failure_alerts import FAILURES
@@ -50,8 +50,9 @@ _Answer = Callable[[Question], str | None]
 _QUESTIONS = Collection(
     "request-check", Question, key="REQUEST", about="Whether a job still needs an action", expiry=_EXPIRY
 )
+# A stopped validator counts as removed when the system alert about it ends.
 _PRESENCE = Collection(
-    "request-checker", _Presence, key="validator", about="That a validator answers request checks", expiry=_EXPIRY
+    "request-checker", _Presence, key="validator", about="That a validator answers request checks", expiry=after_days(7)
 )
 
 
@@ -101,7 +102,7 @@ class NeedCheck:
 def ask_validator(notes: Notes, question: Question, now: int) -> str | None:
     """Query the validator, through the notes topic, whether an action is still needed, and return any answer so far.
 
-    Return "" (the action may run) at once if no validator is running.
+    Return "" (the action may run) at once if no validator has run for seven days.
     """
     if _PRESENCE.get(notes, "validator", now) is None:
         return ""

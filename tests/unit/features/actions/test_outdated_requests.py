@@ -143,14 +143,16 @@ def test_a_rerun_waits_for_a_validator_that_is_restarting(case):
     assert orders_in(case.notes.notes, case.now)[ident].answer == "withdrawn, because its run has met its contract"
 
 
-@pytest.mark.parametrize(("is_rerun", "silent_s"), [(False, 11), (True, 301)])
+@pytest.mark.parametrize(("is_rerun", "silent_s"), [(False, 11), (True, 7 * 86_400 + 1)])
 def test_a_request_does_not_wait_for_a_silent_validator_without_end(case, is_rerun, silent_s):
     check = NeedCheck(lambda asked: ask_validator(case.notes.notes, asked, case.now), case)
     Answerer(lambda _: "", case.notes.notes, case).step()
     order = Order("rerun", 1, ("c", "v"), "1", "ab" * 16, "acme/s/i/job/1", "1")
     question = Question(order, is_rerun, case.now // 10**6)
     assert check.reason(question) is None
-    case.now += silent_s * 10**9
+    case.now += (silent_s - 2) * 10**9
+    assert check.reason(question) is None
+    case.now += 2 * 10**9
     assert check.reason(question) == ""
 
 
