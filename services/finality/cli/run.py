@@ -108,7 +108,8 @@ def run(
         typer.Option(
             "--follow-role",
             envvar="FINALITY_FOLLOW_ROLE",
-            help="Start, pause and restart the service as the role of its site changes, as 'finality serve' does.",
+            help="Start, pause and restart the service as the role of its site changes, as 'finality serve' does. "
+            "Automatic failover implies it.",
         ),
     ] = False,
     postpone_fold_switch: PostponeFoldSwitch = False,
@@ -143,7 +144,8 @@ def run(
     host = Host(logging.form)
     component = service.value
     reads_other_site = component == "ingest" and bool(origin)
-    if follow_role and row.has_generation and len(context.sites) > 1 and not reads_other_site:
+    follows_role = follow_role or context.failover.is_on
+    if follows_role and row.has_generation and len(context.sites) > 1 and not reads_other_site:
         row.require_usable(context)
         component = "reconciler" if component == "standby" else component
         main = Runner(
