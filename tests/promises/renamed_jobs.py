@@ -134,6 +134,14 @@ def missed_slot_returns_with_an_undo(teams):
     assert [one for one in messages(teams) if one != "reminder"] == ["opened", "recovered"]
 
 
+def rename_would_close_a_circle(teams):
+    teams.apply("acme", "extract")
+    teams.apply("acme", "report", after=[{"series": "extract", "within": "6h"}])
+    run(teams, "extract")
+    assert "would make 'report' run after itself" in rejection_message(teams, "rename", "extract", "report")
+    assert teams.outcome(run(teams, "report")) == "SATISFIED"
+
+
 def both_names_have_a_contract(teams):
     for name in ("load-orders", "import"):
         teams.apply("acme", name, expect=EVERY_5_MINUTES)
@@ -370,6 +378,7 @@ STORIES = {
         old_file_is_applied,
         each_host_stays_expected,
         missed_slot_returns_with_an_undo,
+        rename_would_close_a_circle,
         both_names_have_a_contract,
         rename_is_undone,
         run_arrives_during_a_restart,

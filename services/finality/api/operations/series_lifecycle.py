@@ -28,6 +28,7 @@ from finality.core.errors import Forbidden, NotFound, UsageError
 from finality.core.event import MAX_SERIES
 from finality.core.series_aliases import RENAMES, Rename
 from finality.features.alerts.silences import SILENCES, Silence
+from finality.features.contracts.circles import circle_by_rename
 from finality.features.kubernetes.owners import owners_in
 from finality.features.series.contract_references import depends_on, selects_only
 from finality.features.series.destinations import Subject, chosen
@@ -191,6 +192,8 @@ class _Rename(_Plan):
         if source == new_name:
             self.add(f"{name} is already a former name of {new_name}.")
             return
+        if circle := circle_by_rename(self.own, tenant, source, new_name, aliases):
+            raise UsageError(f"this rename {circle}; first remove one of these dependencies from its contract")
         RENAMES.require_room(self.registry.notes, tenant, backend.now_ns())
         is_merge = holder == new_name and self._is_in_use(new_name)
         if is_merge:

@@ -6,7 +6,7 @@ from collections import defaultdict, deque
 from collections.abc import Iterable, Sequence
 
 from finality.core.contracts.contract import Contract, Fault, select
-from finality.core.series_aliases import NO_ALIASES, Aliases
+from finality.core.series_aliases import NO_ALIASES, Aliases, add_rename
 
 _MAX_NAMED = 6  # series in a message
 
@@ -27,6 +27,19 @@ def circle_faults(contract: Contract, applied: Iterable[Contract], aliases: Alia
         if circle and not (earlier and _Graph(own.values(), aliases).has_circle(earlier, upstream)):
             return [Fault(("spec", "after", number, "series"), _reason(circle), "remove one of these dependencies")]
     return []
+
+
+def circle_by_rename(own: Sequence[Contract], tenant: str, name: str, new_name: str, aliases: Aliases) -> str:
+    """Return how a rename would close a circle among a tenant's contracts, or "" if it closes no new one."""
+    steps = dict(aliases.steps)
+    add_rename(steps, tenant, name, new_name)
+    before = _Graph(own, aliases)
+    after = _Graph(own, Aliases(steps))
+    for contract in after.contracts_of(tenant, new_name):
+        for (_, former), (_, upstream) in zip(before.upstream(contract), after.upstream(contract), strict=True):
+            if (circle := after.path(upstream, contract)) and not before.path(former, contract):
+                return _reason(circle)
+    return ""
 
 
 def _reason(circle: Sequence[str]) -> str:
@@ -68,7 +81,7 @@ class _Graph:
         waiting = deque([start])
         while waiting:
             series = waiting.popleft()
-            for contract in self._contracts_of(goal.tenant, series):
+            for contract in self.contracts_of(goal.tenant, series):
                 if contract.name == goal.name:
                     chain = [series]
                     while (follower := followers[chain[-1]]) is not None:
@@ -80,7 +93,7 @@ class _Graph:
                         waiting.append(upstream)
         return []
 
-    def _contracts_of(self, tenant: str, series: str) -> list[Contract]:
+    def contracts_of(self, tenant: str, series: str) -> list[Contract]:
         """Return the contracts that name the series, or else the best pattern that requires nothing but a name."""
         for name in self._aliases.names(tenant, series):
             if name in self._by_series:

@@ -5,8 +5,8 @@ import json
 import pytest
 
 from finality.core.contracts.contract import compile_contract
-from finality.core.series_aliases import Aliases
-from finality.features.contracts.circles import circle_faults
+from finality.core.series_aliases import NO_ALIASES, Aliases
+from finality.features.contracts.circles import circle_by_rename, circle_faults
 
 
 def made(name, *after, series="", tenant="acme"):
@@ -51,6 +51,23 @@ def test_other_dependencies_are_accepted(new, applied):
 
 def test_a_former_name_closes_a_circle_too():
     assert circle_faults(made("a", "new"), [made("old", "a")], Aliases({("acme", "old"): "new"}))
+
+
+@pytest.mark.parametrize(
+    ("applied", "reason"),
+    [
+        ([made("new", "old")], "would make 'new' run after itself"),
+        ([made("old", "b"), made("b", "new")], "'new' after 'b' after 'new'"),
+        ([made("all", "old", series="n*")], "would make 'new' run after itself"),
+        ([made("old", "a"), made("b", "old")], ""),
+        ([made("old", "b"), made("b", "old")], ""),
+    ],
+    ids=["merge", "through another series", "into a pattern", "chain", "stored circle"],
+)
+def test_a_rename_can_close_a_circle(applied, reason):
+    found = circle_by_rename(applied, "acme", "old", "new", NO_ALIASES)
+    assert found.endswith(reason)
+    assert bool(found) == bool(reason)
 
 
 def test_the_message_about_a_long_circle_is_short():
