@@ -237,7 +237,7 @@ def suggest_from_index(
         together = related.get(group[:2], [group[:2]])
         if runs := stored.runs_of([row for series in together for row in rows.pop(series, ())]):
             drafts = _drafts(runs, names, known, zone, end_s, quiet)
-            dry_run = partial(replay, runs=runs, applied=known, period=whole, effort=quiet, takes_shortcuts=True)
+            dry_run = partial(_replay_settled, runs=runs, applied=known, period=whole, effort=quiet)
             rehearsal = _backtested(drafts, skipped, dry_run, zone)
             found.contracts += _counted(drafts, rehearsal)
             schedules = rehearsal.schedules
@@ -246,6 +246,18 @@ def suggest_from_index(
     found.contracts.sort(key=lambda one: (one.tenant, one.name))
     found.notes += notes_on_runs
     return found
+
+
+def _replay_settled(
+    contracts: Sequence[Contract], runs: Sequence[StoredRun], applied: Applied, period: Period, effort: Effort
+) -> Rehearsal:
+    """Replay stored runs. A success without an outcome counts as no miss, because its metrics may still arrive."""
+    rehearsal = replay(contracts, runs=runs, applied=applied, period=period, effort=effort, takes_shortcuts=True)
+    for run in runs:
+        is_settling = run.phase == "SUCCEEDED" and not run.outcome
+        if is_settling and (entry := rehearsal.said.get(run.job)) and miss_of_entry(entry):
+            del rehearsal.said[run.job]
+    return rehearsal
 
 
 def _suggest_recorded(
