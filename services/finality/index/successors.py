@@ -106,7 +106,9 @@ class _Run:
     ) -> None:
         self._contract_of = contract_of
         self._is_release_1_3 = is_release_1_3
-        if part.first_job != first.job:
+        if part.first_job == first.job:
+            part = self._after_own_restart(first, part)
+        else:
             first, part = self._judged(first, part)
         self._last = first
         self._counted = first
@@ -137,7 +139,7 @@ class _Run:
         contract = self._contract_of(earlier)
         if run.appeared >= next_slot_begin(contract, int(part.slot or part.first_ns)):
             return False
-        return not (0 < part.pause_ns <= 2 * _pause_ns(earlier, run) and _has_settled(earlier, run, contract))
+        return not (0 < part.pause_ns <= 2 * _pause_ns(earlier, run) and self._has_settled(earlier, run))
 
     def _is_key_reused_by(self, run: StoredRun) -> bool:
         """Whether this run has named a job whose key a much later one now has."""
@@ -156,7 +158,7 @@ class _Run:
         earlier = self._last
         counted = self._counted
         before = self._parts[earlier.job]
-        has_settled = _has_settled(earlier, run, self._contract_of(earlier))
+        has_settled = self._has_settled(earlier, run)
         if earlier is counted:
             self._does_stand = _is_met(earlier) or (_has_failed(earlier) and (has_settled or _is_late(earlier)))
         is_end_unknown = earlier.phase != "CONTINUED" and earlier.phase in ENDED and not earlier.end
@@ -173,9 +175,38 @@ class _Run:
             is_checkpoint=self._counted is run and CONTINUES in run.labels,
         )
 
+    def _has_settled(self, earlier: StoredRun, run: StoredRun) -> bool:
+        """Whether a successor appeared at least the settle time after the ending. CONTINUED announces the successor."""
+        end_ns = earlier.reported_end_ns or earlier.ended
+        settle_ns = self._settle_ns(earlier)
+        if earlier.phase == "CONTINUED" or end_ns is None:
+            return False
+        return not settle_ns or run.appeared >= end_ns + settle_ns
+
+    def _settle_ns(self, run: StoredRun) -> int:
+        if not (run.contract[1] or self._is_release_1_3):
+            return 0  # The built-in contract has none.
+        contract = self._contract_of(run)
+        return contract.settle if contract else _DEFAULT_SETTLE_NS
+
+    def _after_own_restart(self, run: StoredRun, part: Succession) -> Succession:
+        """Let the run's limits count from a job's own further attempt or rerun, if the one before it had settled."""
+        starts_ns = [
+            int(later.start)
+            for earlier, later in pairwise(run.attempt_history)
+            if later.start
+            and (later.rerun or (earlier.end and int(later.start) - int(earlier.end) >= self._settle_ns(run)))
+        ]
+        if self._is_release_1_3 or not starts_ns:
+            return part
+        return replace(
+            part, since_ns=max(part.since_ns, *starts_ns), deadline_since_ns=max(part.deadline_since_ns, *starts_ns)
+        )
+
     def _judged(self, run: StoredRun, part: Succession) -> tuple[StoredRun, Succession]:
         """Judge a successor by the limits of the whole run, and return it and its part with the result."""
         contract = self._contract_of(run)
+        part = self._after_own_restart(run, part)
         is_in_time = contract is not None and not self._is_release_1_3 and _is_in_time(run, part, contract)
         if is_in_time:
             run = replace(run)
@@ -301,13 +332,6 @@ def _next_part(before: Succession, earlier: StoredRun, run: StoredRun, restarts:
 def _period_ns(run: StoredRun, part: Succession) -> int:
     """Return the time at which reports count a run that ends with this job."""
     return period_time(replace(run, slot=part.slot or run.slot))
-
-
-def _has_settled(earlier: StoredRun, run: StoredRun, contract: Contract | None) -> bool:
-    """Whether a successor appeared at least the settle time after the ending. CONTINUED announces the successor."""
-    end_ns = earlier.reported_end_ns or earlier.ended
-    settle_ns = contract.settle if contract else _DEFAULT_SETTLE_NS
-    return earlier.phase != "CONTINUED" and end_ns is not None and (not settle_ns or run.appeared >= end_ns + settle_ns)
 
 
 def _takes_over(run: StoredRun, counted: StoredRun, does_stand: bool) -> bool:
