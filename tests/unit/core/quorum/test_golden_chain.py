@@ -9,6 +9,7 @@ from __future__ import annotations
 import sys
 from collections import Counter
 from collections.abc import Iterator
+from random import Random
 
 import msgspec
 import pytest
@@ -32,7 +33,10 @@ from support.histories.borg_history import (
     sample_events,
 )
 from support.histories.drawn import History
+from support.histories.renames import renamed_history
 from support.histories.retried_runs import retried_history
+from support.histories.skips_and_bounds import with_skips_and_bounds
+from support.histories.source_losses import history_with_losses
 from support.histories.timed_runs import timed_history
 from support.histories.varied_history import varied_records
 from support.tree import ROOT
@@ -46,7 +50,11 @@ OF_VERIFIER = (
     *("varied-4", "borg-packs-4", "described-4", "timed-4", "common-4", "switched-4"),
     *("varied-5", "borg-packs-5", "described-5", "retried-5", "numbered-5", "switched-5", "switched-6"),
 )
-OF_PRODUCTION = ("varied-6", "borg-packs-6", "described-6", "retried-6", "numbered-6", "unnumbered-6")
+OF_PRODUCTION = (
+    *("varied-6", "borg-packs-6", "described-6", "retried-6", "numbered-6", "unnumbered-6"),
+    *("varied-7", "borg-packs-7", "described-7", "retried-7", "numbered-7", "unnumbered-7", "switched-7"),
+    *("skips-7", "renamed-7", "losses-7"),
+)
 RETRIED_SEEDS = {"retried": 1, "numbered": 3, "unnumbered": 6, "switched": 8}
 TIMED_SEEDS = {"timed": 1, "common": 3, "switched": 4}
 PACKED_EVENTS = {2: 40_000, 3: 20_000}  # by fold version
@@ -69,6 +77,12 @@ def history_of(name: str) -> History:
         return sample_history(genesis(fold_version=2) if version == 2 else start, CONTRACT, packs)
     if kind == "described":
         return plain_history(min(version, 5), 4_000 if version == 3 else 2_000, version)
+    if kind == "skips":
+        return with_skips_and_bounds(timed_history(1, 1_500, version=version)[0], Random(1))
+    if kind == "renamed":
+        return renamed_history(1)[0]
+    if kind == "losses":
+        return history_with_losses(3, 1_500)[0]
     if version == 4:
         return timed_history(TIMED_SEEDS[kind], 3_000, version=version, first=first)[0]
     return retried_history(RETRIED_SEEDS[kind], 1_500, version=version, first=first)[0]
