@@ -394,10 +394,13 @@ class _Classifier:
                 batch.keep_as_undone(known)
         elif run.earlier is not None:  # The batch had its earlier entries.
             self._follow_attempts(batch.put(run, 0, entry), run, change.changed * 10**6)
-        run.uncounted, run.split = self._is_uncounted(run), split_of(run.contract[1]) if run.group else ()
-        if run.group and names_branch(run):
+        may_take_over = bool(run.counted_as and run.reported_series)  # This entry may make it stand for its run.
+        run.split = split_of(run.contract[1]) if run.group or may_take_over else ()
+        run.uncounted = self._is_uncounted(run)
+        has_series = bool(run.group) or may_take_over
+        if has_series and names_branch(run):
             run.split = member_labels(run, self._contract_of(run.contract[1]))
-        if run.group and HOST in run.labels:
+        if has_series and HOST in run.labels:
             run.compares_hosts = may_have_parallel_hosts(run, self._contract_of(run.contract[1]))
         job = self._store(run, place_of(change.changed, change.number), entry)
         if run.kind == "amendment":
