@@ -119,7 +119,7 @@ def ends_at(alert: StoredAlert, own: Collection[Miss], quiet: int, started: int 
 
     `started` is when the validator started. The outcomes of dependent runs may have been waiting for that.
     """
-    if has_dismissed_series(own) or (own and max(own, key=lambda miss: miss.ended).dismissal):
+    if any(miss.end_reason == "closed" for miss in own):
         return 0  # It cannot be shown as recovered, so it would call healthy series failing while it waits.
     is_unproven = any(not miss.series and miss.end_reason == "recovered" for miss in own)
     waits = (max(miss.ended + _DEPENDANTS_MS, started + _CATCH_UP_MS) for miss in own if miss.has_dependants)
