@@ -27,6 +27,8 @@ def rename(player, contract, is_followed=False, during=""):
     job = contract.jobs[0]
     if job.series.key in player.renamed or job.is_retired or not _is_known(job):
         return False
+    if player.now < player.company.fold_switched_at:  # A rename needs the newest fold version.
+        return False
     yield from _rename(player, contract, during)
     player.renamed[job.series.key] = is_followed
     return True
