@@ -81,6 +81,10 @@ class FinishedJobs(MutableMapping[str, bytes]):
         if len(self._latest) > _MAX_UNCOMPRESSED:
             self.pack()
 
+    def page_of(self, key: str) -> int:
+        """Return the page that probably has a job, or 0. Reading jobs in this order decompresses each page once."""
+        return max(self._index.pages(key), default=0)
+
     def pack(self) -> None:
         """Compress all but the latest jobs into pages. This is cheapest soon after they were used."""
         self._pack_oldest(max(len(self._latest) - _LATEST, 0) // _FULL * _FULL)

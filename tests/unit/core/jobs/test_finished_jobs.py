@@ -116,3 +116,16 @@ def test_colliding_keys_return_all_their_pages() -> None:
     for page in range(1, 60):
         index.add([Same(str(page))], page, 1)
     assert sorted(index.pages(Same("new"))) == list(range(1, 60))
+
+
+def test_jobs_are_sorted_by_their_pages_without_reading_any(monkeypatch: pytest.MonkeyPatch) -> None:
+    jobs = FinishedJobs()
+    keys = [f"t/s/i/run/{number}" for number in range(100 * 128)]
+    jobs.put_all(dict.fromkeys(keys, b"[1]"))
+    jobs.store_all()
+    random.Random(1).shuffle(keys)
+    read = []
+    unpack = type(finished_jobs._pages).unpack
+    monkeypatch.setattr(type(finished_jobs._pages), "unpack", lambda *words: read.append(1) or unpack(*words))
+    assert all(jobs[key] for key in sorted(keys, key=jobs.page_of))
+    assert len(read) == 100
