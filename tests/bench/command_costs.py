@@ -10,6 +10,8 @@ import tempfile
 import time
 
 from bench.filled_site import Cost, FilledSite
+from serve.served import request
+from support.waiting import until
 
 # The commands that change something get another series or another value in each round.
 COMMANDS = {
@@ -59,7 +61,10 @@ def command_cost(site: FilledSite, name: str) -> Cost:
 
 
 def _current_name(site: FilledSite) -> str:
-    return str(site.get("series/detail?tenant=t0&name=load-4")["series"]["name"])
+    """The page of a series is missing for a moment after a rename, until the job index has applied that."""
+    url = f"{site.url}/api/v1/series/detail?tenant=t0&name=load-4"
+    text = until(lambda: (answer := request(url))[0] == 200 and answer[1], "the renamed series")
+    return str(json.loads(text)["series"]["name"])
 
 
 def _client_s(site: FilledSite, words: str) -> float:
