@@ -157,6 +157,9 @@ def _change(player, job, verb, **fields):
     """Change a series. Return False if Finality does not know it, because it has neither a run nor a contract."""
     if not job.series.is_named:
         return False
+    is_selected_by_name = job.contract.design.selector == "job"
+    if verb == "pause" and is_selected_by_name and not any(run.attempts for run in job.runs):
+        return False  # No report has yet shown that the job of this name belongs to this series.
     yield from player.wait_for_site()
     return player.try_request(
         "POST", f"series/{verb}", {"tenant": job.series.tenant, "name": job.series.name, **fields}
