@@ -232,8 +232,17 @@ async function loadLists(wanted) {
   return parts
 }
 
+let listed = null // the series of the latest refresh
+
+/** Where the series fill several pages, a healthy run on another page can wait for the periodic refresh. */
+function concerns(job) {
+  if (!listed?.next || !job.group || isProblem(job.state)) return true
+  return listed.series.some(({ tenant, name }) => tenant === job.tenant && name === job.group)
+}
+
 async function load() {
   const [list, unmet, summary, alerts, silences, session, approvals, risks, shared] = await askFiltered(loadLists)
+  listed = list
   const recent = unmet.jobs.filter(isRecent)
   const others = recent.length ? recent : (await ask(OTHERS)).jobs
   const trouble = alerts instanceof Refused ? alerts : null
@@ -241,4 +250,4 @@ async function load() {
 }
 
 keepTeamInMenu()
-const page = run({ load, draw, actions: { ...alertActions(() => page.reload()), ...rerunActions(() => page.reload()), ...monitorActions(() => page.reload()) } })
+const page = run({ load, draw, concerns, actions: { ...alertActions(() => page.reload()), ...rerunActions(() => page.reload()), ...monitorActions(() => page.reload()) } })
