@@ -76,7 +76,7 @@ class WatchedSite(IndexedSite):
         series = SeriesSlots(self.jobs, self.registry)
         self.schedules = checker.ScheduleChecker(self, self.case.kept, self, jobs=self.jobs, series=series)
         self._watch()
-        self._hung_runs = HungRuns(self.jobs, self, self.schedules)
+        self._hung_runs = HungRuns(self.jobs, self, self.schedules, lambda version: None)
 
     def apply(self, contract):
         """Apply a further contract."""

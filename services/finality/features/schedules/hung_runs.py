@@ -6,7 +6,7 @@ passes, which costs nothing for a run that ends in time. The fold then treats it
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import cache
 from typing import TYPE_CHECKING, Any
@@ -56,9 +56,19 @@ def time_limit_event(
 
 
 class HungRuns:
-    """Finds such runs in the job index. `schedules` sends the events."""
+    """Finds such runs in the job index. `schedules` sends the events.
 
-    def __init__(self, jobs: IndexReader, clock: Clock, schedules: ScheduleChecker) -> None:
+    `contract_of` returns a contract version. A run keeps the limit of its own version, whatever is applied later.
+    """
+
+    def __init__(
+        self,
+        jobs: IndexReader,
+        clock: Clock,
+        schedules: ScheduleChecker,
+        contract_of: Callable[[str], Contract | None],
+    ) -> None:
+        self._contract_of = contract_of
         self._jobs = jobs
         self._clock = clock
         self._schedules = schedules
@@ -70,14 +80,17 @@ class HungRuns:
         since_ns = self._schedules.version_7_since
         longest_success_ns = cache(self._longest_success_ns)
         still_open: set[str] = set()
-        for contract in (one for one in contracts if one.implies_time_limit):
+        for contract in contracts:
             query = RunQuery(contract.tenant, _MAX_RUNS, contract=contract.name, outcomes=("",), newest_first=True)
             runs = [row.run for row in self._jobs.runs(query._replace(since=since_ns, until=soon_ns - NS_PER_DAY))]
             still_open.update(run.job for run in runs)
-            with suppress(ScheduleError):  # The schedule checker reports it.
-                for run in filter(self._needs_limit, runs):
-                    times = (run.created_ns, run.began, run.slot_ns, longest_success_ns(run.tenant, run.group))
-                    if (found := time_limit_event(contract, run.job, *times)) is not None and found[0] <= soon_ns:
+            for run in filter(self._needs_limit, runs):
+                own = self._contract_of(run.contract[1]) or contract
+                if not own.implies_time_limit:
+                    continue
+                times = (run.created_ns, run.began, run.slot_ns, longest_success_ns(run.tenant, run.group))
+                with suppress(ScheduleError):  # The schedule checker reports it.
+                    if (found := time_limit_event(own, run.job, *times)) is not None and found[0] <= soon_ns:
                         self._schedules.send(found[1])
                         self._sent.add(run.job)
             yield
