@@ -78,6 +78,19 @@ def receipts_of(
     return changes
 
 
+def receipts_without_recovery(
+    alert: StoredAlert, recovered: Miss, reopened: Miss, receivers: Sequence[Receiver]
+) -> dict[str, Receipt]:
+    """Return the receipts that still hold after a recovery was withdrawn, because their receivers never heard of it.
+
+    While an alert stays open, only a reminder or an edited Slack message can show a recovery.
+    """
+    if alert.remind or (recovered.alert, recovered.turn) != (reopened.alert, reopened.turn):
+        return {}
+    names = [one.name for one in receivers if one.options is not None and not one.options.is_slack_bot]
+    return {name: one for name in names if (one := recovered.receipts.get(name)) and one.reaches and one.at}
+
+
 def _without_repeated(
     misses: Sequence[Miss], name: str, told: DeliveryState | None, silenced: Mapping[str, str]
 ) -> Mapping[str, str]:

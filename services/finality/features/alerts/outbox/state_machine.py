@@ -24,7 +24,13 @@ from finality.features.alerts.outbox.miss_records import MAX_LINKS, MAX_MISSES, 
 from finality.features.alerts.outbox.miss_table import MissTable
 from finality.features.alerts.outbox.next_message import GIVEN_UP_MS, Backlog, is_retried_for
 from finality.features.alerts.outbox.outage_notices import OutageNotices
-from finality.features.alerts.outbox.receipts import Receiver, backlog_of, receipts_of, why_unmatched
+from finality.features.alerts.outbox.receipts import (
+    Receiver,
+    backlog_of,
+    receipts_of,
+    receipts_without_recovery,
+    why_unmatched,
+)
 from finality.features.alerts.outbox.relapses import shows_recovery
 from finality.features.alerts.outbox.team_destinations import NO_CHOICES, TeamChoices
 from finality.features.alerts.outbox.tenant_limits import OpenAlerts, limit_series, redundant_record
@@ -132,6 +138,8 @@ class Outbox:
             miss.receipts = dict.fromkeys(miss.receipts, Receipt("failed", now_ms, miss.dismissal))
         elif not miss.unreached_threshold:
             self._place(miss, now_ms)
+            if is_reopened and known is not None:
+                miss.receipts |= receipts_without_recovery(self.alerts[miss.alert], known, miss, self._receivers)
         self.misses.add(miss)
 
     def add_excused(self, miss: Miss, reason: str, now_ms: int) -> None:
