@@ -57,7 +57,8 @@ def _with_watches(site: OpenSite, launch: Launch, ports: ReconcilerInterfaces) -
         return ports
     # A reload can add or remove a collector without rebuilding the voter.
     collectors = CollectorWatch(site, lambda: launch.shared.context, SystemClock())
-    ports = ports._replace(collectors=collectors.behind, on_close=(*ports.on_close, collectors.close))
+    on_close = (*ports.on_close, collectors.close)
+    ports = ports._replace(collectors=collectors.behind, polled=collectors.polled, on_close=on_close)
     if not site.context.topics.allow:
         return ports
     from finality.features.topics.lag import LagInExistingTopics

@@ -25,6 +25,7 @@ from finality.lab.simulation.models.transactions import ModelSink
 from finality.lab.simulation.models.votes import ModelStore, ModelVoteStore
 from finality.lab.simulation.recover_replica import begin, open_state
 from finality.runtime.build_ingest import ingest_of
+from finality.runtime.collector_lag import CollectorWatch
 from finality.runtime.other_sites import others_of
 from finality.runtime.run_loop import Stop
 from finality.site.open_site import open_site
@@ -165,6 +166,7 @@ class VirtualSite:
             is_late = any(lag.held() for lag in existing) and not kafka.link.is_cut
             return scopes_of(followed.refresh(), self.name, {TOPIC: "unread"}) if is_late else ()
 
+        collectors = CollectorWatch(site, lambda: self._context, clock, is_inline=True)
         ports = ReconcilerInterfaces(
             input=Reader(kafka, "input", {number: row.input for number, row in begun.items()}),
             log=Reader(kafka, "log", {number: row.log for number, row in begun.items()}),
@@ -178,6 +180,8 @@ class VirtualSite:
             tenant_lag=SimpleNamespace(behind=behind),
             intake=IntakeWatch(BeatReader(site.kafka, site.names.processes).read, clock, is_inline=True).gaps,
             validator=IntakeWatch(BeatReader(site.kafka, site.names.processes, EVIDENCE_BEAT).read, clock, True).gaps,
+            collectors=collectors.behind,
+            polled=collectors.polled,
             open_state=open_state(SimpleNamespace(kafka=kafka.link, free=[]), kafka.coordinator, replicas),
             others=others_of(site, clock),
         )

@@ -21,6 +21,7 @@ CONTEXT = SimpleNamespace(
     collectors={"hpc": CollectorOptions(kind="slurm", tenant="acme", watch=("a", "b"))},
     kubernetes=KubernetesOptions(),
     max_source_lag_s=30,
+    sites=dict.fromkeys(("primary", "dr")),
     sources={},
 )
 
@@ -95,10 +96,13 @@ def test_a_voter_holds_the_configured_collectors_until_it_has_read_their_positio
     launch.shared.context = CONTEXT
     _with_watches(site, launch, ports)
     behind = ports._replace.call_args.kwargs["collectors"]
+    polled = ports._replace.call_args.kwargs["polled"]
     assert behind() == [SCOPE]
+    assert polled(1) == {"acme/slurm": 0}
     reloaded = {"collectors": {}, "kubernetes": KubernetesOptions(enabled=True)}
     launch.shared.context = SimpleNamespace(**vars(CONTEXT) | reloaded)
     assert behind() == ["collector:*/kubernetes"]
+    assert polled(1) == {}
 
 
 def test_watch_treats_collectors_as_behind_when_positions_are_stale(monkeypatch):
@@ -115,3 +119,54 @@ def test_watch_treats_collectors_as_behind_when_positions_are_stale(monkeypatch)
     assert watch.behind() == []
     clock.monotonic_ns = lambda: 16 * 10**9
     assert watch.behind() == [SCOPE]
+
+
+def polled_at(monkeypatch, leader, context=CONTEXT):
+    """Return a function that gives the second up to which the source counts as polled, or what else the watch says."""
+    monkeypatch.setattr(collector_lag, "NotesTail", Mock(return_value=Mock(notes=leader.notes)))
+    clock = Mock(monotonic_ns=lambda: 0)
+    watch = CollectorWatch(Mock(), lambda: context, clock, is_inline=True)
+
+    def polled(at, epoch=0):
+        clock.wall_ns = lambda: ms(at) * 10**6
+        watch.behind()
+        until_ns = watch.polled(epoch).get("acme/slurm")
+        return "not polled" if until_ns is None else until_ns // 10**9 - BEGIN if until_ns else "unknown"
+
+    return polled
+
+
+def test_a_poll_counts_without_its_overlap_once_it_is_ingested(monkeypatch):
+    leader = Leader()
+    polled = polled_at(monkeypatch, leader)
+    assert polled(0) == "not polled"
+    leader.save(1_005, until=1_000)
+    assert polled(1_006) == "unknown"
+    leader.save(1_035, until=1_030)
+    assert [polled(at) for at in (1_064, 1_065, 1_094, 1_095, 9_000)] == ["unknown", 880, 880, 910, 910]
+
+
+@pytest.mark.parametrize(("sites", "until"), [(("primary", "dr"), "unknown"), (("primary",), 880)])
+def test_a_poll_of_an_earlier_epoch_counts_only_at_a_single_site(monkeypatch, sites, until):
+    leader = Leader()
+    polled = polled_at(monkeypatch, leader, SimpleNamespace(**vars(CONTEXT) | {"sites": dict.fromkeys(sites)}))
+    leader.save(1_000, epoch=1)
+    assert polled(1_060, epoch=1) == 880
+    assert polled(1_060, epoch=2) == until
+
+
+def test_a_source_is_polled_as_far_as_its_slowest_collector(monkeypatch):
+    leader = Leader()
+    collectors = dict.fromkeys(("hpc", "lab"), CONTEXT.collectors["hpc"])
+    polled = polled_at(monkeypatch, leader, SimpleNamespace(**vars(CONTEXT) | {"collectors": collectors}))
+    leader.save(1_000)
+    save_position(leader.notes, "lab", Position(ms(500), ms(1_030)), ms(1_030) * 10**6)
+    assert [polled(at) for at in (1_060, 1_090)] == ["unknown", 380]
+
+
+def test_time_limits_wait_six_hours_for_the_poll_of_a_failing_item(monkeypatch):
+    leader = Leader()
+    polled = polled_at(monkeypatch, leader)
+    for at, until in ((21_000, -120), (22_000, 21_880)):
+        leader.save(at, 0, 0, ahead={"b": ms(at)}, ahead_saved=ms(at), failing={"a": ms(50)})
+        assert polled(at + 60) == until

@@ -160,6 +160,35 @@ def test_a_collector_in_a_tick_leaves_the_schedules_to_the_validator():
     assert seen.complete_until("acme", "slurm") == seen.complete_until("acme", None) == START
 
 
+def polled_in_ticks(part, *answers):
+    """Fold a tick for each answer of the collectors' watch, with a new leader each time. Return their `polled`."""
+    found = []
+    for answer in answers:
+        part.time += SECOND
+        tick = TickContents(polled=lambda epoch, answer=answer: answer).tick(part.state, part.time, 0)
+        part.record(TICK, encode(tick))
+        assert part.state.log_time == part.time
+        found.append({scope: int(until) for scope, until in tick.polled or ()})
+    return found
+
+
+def test_a_tick_has_only_the_changes_of_the_polled_sources():
+    unknown = {"acme/slurm": 0}
+    read = {"acme/slurm": START}
+    ticks = polled_in_ticks(LongPartition(), unknown, unknown, read, read, unknown, {}, {})
+    assert ticks == [{"acme/slurm": 1}, {}, read, {}, {}, {"acme/slurm": 0}, {}]
+    assert polled_in_ticks(LongPartition(fold=6), read) == [{}]
+    assert encode(TickContents().tick(LongPartition().state, START + 1, 0)) == b'{"at":"%d"}' % (START + 1)
+
+
+def test_many_polled_sources_take_turns_in_the_ticks():
+    part = LongPartition()
+    scopes = [f"tenant-{number}/slurm" for number in range(150)]
+    polled_in_ticks(part, *(dict.fromkeys(scopes, START + number) for number in range(4)))
+    assert part.state.polled.keys() == set(scopes)
+    assert min(part.state.polled.values()) == START + 2
+
+
 @pytest.mark.parametrize("scope", ["*", "default/lake", "default/", "collector:default/slurm"])
 def test_a_run_waits_for_evidence_until_the_delayed_reports_have_settled(scope):
     site = Site(contract={"settle": "none", "after": [{"series": "load"}], "evidenceWait": "1m", "deadline": "2m"})

@@ -91,6 +91,8 @@ def export_item(state: State, key: str) -> list[Any] | None:
         value = state.timeline.row()
     elif kind == "g":
         value = [list(state.behind), *map(str, state.gap)] if state.behind or state.gap[1] else None
+    elif kind == "p":
+        value = [[scope, str(until)] for scope, until in sorted(state.polled.items())] or None
     elif kind == "x":
         value = None if state.loss is None else [state.loss.last_index, str(state.loss.until)]
     elif kind == "r":
@@ -128,6 +130,8 @@ def import_item(state: State, key: str, row: list[Any]) -> None:
         state.timeline.restore(row)
     elif kind == "g":
         state.behind, state.gap = tuple(row[0]), (int(row[1]), int(row[2]))
+    elif kind == "p":
+        state.polled = {scope: int(until) for scope, until in row}
     elif kind == "x":
         state.loss = Loss(row[0], int(row[1]))
     elif kind == "r":

@@ -2,8 +2,7 @@
 
 A selector names an item by the start of `series` (`OWNER/REPOSITORY/`, `PROJECT@` or `FOLDER/`), by the label
 `repository`, `project` or `cluster`, or by Slurm's `instance`. A contract with `after` or `followedBy` waits for all
-items. Deadlines start to wait when the collector has read nothing, or an item has failed, for `interval` (at least 15
-seconds) plus twice `max_source_lag_s`. They continue twice `max_source_lag_s` after it has caught up.
+items. `runtime/collector_lag.py` does the same for time limits and action requests.
 """
 
 from __future__ import annotations

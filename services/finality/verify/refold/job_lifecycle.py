@@ -27,7 +27,7 @@ from finality.verify.refold.job_state import (
 )
 from finality.verify.refold.leases import lease_step
 from finality.verify.refold.lost_reports import continues, known_endings
-from finality.verify.refold.missing_reports import POSTPONEMENT, settling_time
+from finality.verify.refold.missing_reports import POSTPONEMENT, settling_time, watched_limit
 from finality.verify.refold.parse_events import contents_of, read_event
 from finality.verify.refold.partition_interface import World
 from finality.verify.refold.requirements.await_evidence import must_wait, outdate, read_evidence
@@ -143,7 +143,8 @@ class JobLifecycle:
         """Handle the attempt timer of a job. It takes effect only once the job is finished."""
         world = self.world
         due = world.watches[job.key][0]
-        if job.key in world.open_jobs or world.silence.holds(job, "attempt"):
+        is_unread = world.silence.holds(job, "attempt") or world.silence.awaits_poll(job, due, world.log_time)
+        if job.key in world.open_jobs or is_unread:
             world.watches[job.key] = (due, world.alarm(job.key, "attempt", world.log_time + POSTPONEMENT))
             return
         assert job.run is not None
@@ -440,7 +441,8 @@ class JobLifecycle:
 
     def due(self, job: Job, what: str) -> None:
         """Handle a due timer of an open job."""
-        if self.world.silence.holds(job, what):
+        silence = self.world.silence
+        if silence.holds(job, what) or silence.awaits_poll(job, watched_limit(job, what), self.world.log_time):
             job.timers[what] = self.world.alarm(job.key, what, self.world.log_time + POSTPONEMENT)
             return
         if what == "deadline":

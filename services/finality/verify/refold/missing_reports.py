@@ -11,6 +11,7 @@ from finality.verify.refold.requirements.doubted_endings import doubt_of
 from finality.verify.refold.strict_json import BadJson, document_of, is_text, list_of, shaped
 
 POSTPONEMENT = 5 * 10**9
+_WRONG_CLOCK = 300 * 10**9
 
 
 def settling_time(job: Job) -> int:
@@ -22,14 +23,27 @@ def settling_time(job: Job) -> int:
     return max(settle, 10 * 10**9 if job.lacks_schedule else 0)
 
 
+def watched_limit(job: Job, timer: str) -> int | None:
+    """The time limit that an open job's timer watches, if there is one and it is known."""
+    if timer == "deadline":
+        length = job.contract.deadline
+        return job.begun + length if length and job.begun is not None else job.scheduled_end
+    return job.due if timer == "settle" else None
+
+
 class Silence:
     """Tracks the lagging sources and the last ingest outage that ticks report (state item `g`), and delays timers and
-    actions accordingly.
+    actions accordingly. `polled` says how far each polled source has been read (state item `p`).
     """
 
-    def __init__(self, row: list[Any] | None = None) -> None:
-        scopes, since, until = row or ([], 0, 0)
-        self._scopes: list[str] = scopes
+    def __init__(self) -> None:
+        self._scopes: list[str] = []
+        self._since = self._until = 0
+        self.polled: dict[str, str] = {}
+
+    def restore(self, row: list[Any]) -> None:
+        """Load the state item `g`."""
+        self._scopes, since, until = row
         self._since = int(since)
         self._until = int(until)
 
@@ -39,7 +53,9 @@ class Silence:
 
     def tick(self, value: bytes, version: int, log_time: int) -> int | None:
         """Apply a tick and return its time, or None if it is ignored."""
-        optional = {"behind": list_of(is_text), "gaps": list_of(_pair)} if version >= 4 else None
+        optional = {"behind": list_of(is_text), "gaps": list_of(_pair)} if version >= 4 else {}
+        if version >= 7:
+            optional["polled"] = list_of(_pair)
         try:
             tick = shaped(document_of(value), {"at": is_text}, optional)
         except BadJson:
@@ -52,8 +68,16 @@ class Silence:
         gaps = [(int(first), int(last)) for first, last in texts]
         if at <= log_time or any(first < 1 or last < first or last > at for first, last in gaps):
             return None
-        if scopes[100:] or not all(re.fullmatch("[ -~]{0,512}", scope) for scope in scopes):
+        polled = tick.get("polled", [])
+        for names in (scopes, [scope for scope, _ in polled]):
+            if names[100:] or not all(re.fullmatch("[ -~]{0,512}", scope) for scope in names):
+                return None
+        if not all(is_long(until) and 0 <= int(until) <= at for _, until in polled):
             return None
+        for scope, until in polled:
+            self.polled[scope] = until
+            if until == "0":
+                del self.polled[scope]
         self._scopes = scopes
         for first, last in gaps:
             if last > self._until:
@@ -76,6 +100,12 @@ class Silence:
         if (is_settling or timer == "deadline") and {"*", "validator"} & {*self._scopes} and job.lacks_schedule:
             return True
         return (is_general or bool(sources & {"", source})) and not is_settling
+
+    def awaits_poll(self, job: Job, limit: int | None, log_time: int) -> bool:
+        """Return whether a timer for `limit` must be postponed, because no poll has read the job's source that far."""
+        tenant, source = job.key.split("/")[:2]
+        until = self.polled.get(f"{tenant}/{source}")
+        return until is not None and limit is not None and int(until) < limit and limit - log_time <= _WRONG_CLOCK
 
     def mark(self, job: Job, log_time: int) -> None:
         """Set or clear the flag `OPEN_IN_GAP` on a job with a missing event, depending on whether it was open during

@@ -10,7 +10,6 @@ from urllib.parse import unquote
 from finality.verify.refold.finished_jobs import IN_MEMORY, JobRow, Space
 from finality.verify.refold.job_state import Job
 from finality.verify.refold.lost_reports import LostReports
-from finality.verify.refold.missing_reports import Silence
 from finality.verify.refold.requirements.contracts import compiled
 from finality.verify.refold.state_machine import Folding
 from finality.verify.refold.strict_json import document_of
@@ -77,7 +76,9 @@ def _load_item(fold: Folding, key: str, row: list[Any]) -> None:
         fold.watches[rest] = (int(row[0]), int(row[1]))
         _restart_timer(fold, rest, "attempt", int(row[1]))
     elif kind == "g":
-        fold.silence = Silence(row)
+        fold.silence.restore(row)
+    elif kind == "p":
+        fold.silence.polled = dict(row)
     elif kind == "x":
         fold.loss = LostReports(row)
     elif kind == "t":

@@ -466,6 +466,8 @@ class Folding:
         found += self.control.items()
         if self.silence.row():
             found.append(_item("g", self.silence.row()))
+        if self.silence.polled:
+            found.append(_item("p", sorted(map(list, self.silence.polled.items()))))
         if self.loss.row():
             found.append(_item("x", self.loss.row()))
         if any(self.ageing.row()):
