@@ -135,8 +135,10 @@ class ContractSchedule:
         self._follow_renames()
         if is_new_version and isinstance(timetable, PerSeries):
             timetable.enrol_stored(list(self._stored_runs(timetable)))
+        series = self._shared.series if is_new_version else None  # It has not seen an undo from before its start.
         for note in timetable.notes():
-            if not is_selected(timetable.contract, note.owner, self._selectors):
+            is_undone = series is not None and series.has_lost_its_runs(self.place[0], note.owner.key[0], note.last)
+            if is_undone or not is_selected(timetable.contract, note.owner, self._selectors):
                 timetable.retire(note.owner)
 
     def look_up(self, run: StartedRun) -> tuple[StartedRun, list[StartedRun]]:

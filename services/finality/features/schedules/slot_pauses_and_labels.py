@@ -13,7 +13,7 @@ from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.errors import Retry
 from finality.core.job_key import parse_job_key
 from finality.core.jobs.describing.description import MAX_LABELS
-from finality.core.series_aliases import REPORTED_AS, Aliases
+from finality.core.series_aliases import RENAMES, REPORTED_AS, Aliases
 from finality.features.schedules.example_job import example_series
 from finality.features.schedules.known_runs import series_of_earlier_run
 from finality.features.schedules.missed_run_events import is_selected
@@ -24,6 +24,7 @@ from finality.features.series.labels import recent_labels
 from finality.features.series.records import BREAKS, Break
 from finality.features.series.repeating_pauses import covers_slot
 from finality.features.series.settings_lookup import Registry
+from finality.index.past_entries import complete_since
 from finality.index.read_index import IndexReader
 from finality.index.runs import LATEST
 from finality.index.series_members import SILENCE
@@ -53,6 +54,12 @@ class SeriesSlots:
         """Return the name under which the latest run of a series was reported, or "" if it has no run."""
         keys = self._jobs.ask(latest_real_runs, tenant, self.aliases.current(tenant, series), LATEST, {}, 1)
         return next((row.run.reported_series for row in map(self._jobs.job, keys) if row), "")
+
+    def has_lost_its_runs(self, tenant: str, series: str, last_run_ms: int) -> bool:
+        """Whether the undo of a rename has taken the runs of a name, so that no series has that name any more."""
+        if not RENAMES.changes(self._registry.notes) or self._jobs.catching_up:
+            return False
+        return last_run_ms > self._jobs.ask(complete_since) and not self.reported_name(tenant, series)
 
     def has_moved(self, contract: Contract, event: dict[str, Any], others: SelectorIndex) -> bool:
         """Whether another contract gets the runs of a missed slot's series, because it selects another of its names."""
