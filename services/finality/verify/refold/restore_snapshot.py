@@ -75,11 +75,11 @@ def _load_item(fold: Folding, key: str, row: list[Any]) -> None:
     elif kind == "w":
         fold.watches[rest] = (int(row[0]), int(row[1]))
         _restart_timer(fold, rest, "attempt", int(row[1]))
-    elif kind == "g":
+    elif key == "g":
         fold.silence.restore(row)
-    elif kind == "p":
+    elif key == "p":
         fold.silence.polled = dict(row)
-    elif kind == "x":
+    elif key == "x":
         fold.loss = LostReports(row)
     elif kind == "t":
         fold.ageing.load(row)
