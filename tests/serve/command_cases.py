@@ -67,7 +67,7 @@ QUERIES = """
 
 # These make a change or print the current time. One team runs them directly, and another through the API.
 SEQUENCE = """
-0 site status
+1 site status
 0 report --tenant {team} [--json]
 1 contracts dry-run {team}-next.yaml --history 1d --fail-on VIOLATED [--json]
 0 contracts suggest --history 1d --tenant {team}
