@@ -26,6 +26,7 @@ from finality.features.schedules.known_runs import (
     has_scheduled_run,
     known_runs,
     latest_runs,
+    retries_failure,
     runs_between,
     with_stored_start,
 )
@@ -150,6 +151,8 @@ class ContractSchedule:
             return run, []
         aliases = self._follow_renames()
         run = with_stored_start(jobs, run).under(aliases, self.place[0])
+        if retries_failure(jobs, run):
+            run = run._replace(cannot_be_early=True)
         timetable = self.periods.of_run(run).timetable_of(run)
         period = timetable.unknown_period(run, self._started)
         stored = runs_between(jobs, timetable.contract, run, period) if period else ()
@@ -347,7 +350,7 @@ class ContractSchedule:
         if rivals:
             timetable.recall(rival for rival in rivals if period.timetable_of(rival) is timetable)
         follows_gap = run.is_ending and ends_earlier_slot(timetable, self._unjudged_in(period, run), run)
-        period.timetable.began(run._replace(follows_gap=True) if follows_gap else run)
+        period.timetable.began(run._replace(cannot_be_early=True) if follows_gap else run)
         if timetable.emptied:  # A report that is read again must not decide its slot twice.
             timetable.emptied -= {*self._record.missed_by(run), *self._record.unjudged_for(run)}
         return period.has_slot(timetable.filled_by(run) or 0)

@@ -78,6 +78,11 @@ def with_stored_start(jobs: IndexReader, run: StartedRun) -> StartedRun:
     return run._replace(open_since=_open_since(stored, run))
 
 
+def retries_failure(jobs: IndexReader, run: StartedRun) -> bool:
+    """Whether a run names a job that has failed. It then repeats that job's slot, and is no early run of the next."""
+    return any(row is not None and row.run.phase == "FAILED" for row in map(jobs.job, run.links))
+
+
 class ObservedStarts:
     """Remembers when one contract's runs without a reported start time were first seen running.
 

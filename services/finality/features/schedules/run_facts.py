@@ -67,7 +67,8 @@ class StartedRun(NamedTuple):
     - `end`: when it ended, or 0.
     - `open_since`: for a run without a reported start, since when the job index has it as open, or 0.
     - `reported`: when the event that gave it `at` was stored.
-    - `follows_gap`: it reported only its end, and may have started for a slot that was not judged.
+    - `cannot_be_early`: it retries a failure, or reported only its end and may belong to a slot that was not judged.
+    - `links`: the jobs that it says it continues, unless it is marked as scheduled.
     - `certified_start`: a start between `at` and the end of the ending that gave `at`, or 0. The fold shows that one.
     - `is_history`: the sender has marked the event as imported.
     - `has_succeeded`: it has ended in the contract's target phase.
@@ -95,7 +96,8 @@ class StartedRun(NamedTuple):
     end: int = 0
     open_since: int = 0
     reported: int = 0
-    follows_gap: bool = False
+    cannot_be_early: bool = False
+    links: tuple[str, ...] = ()
     lacks_success: bool = False
     certified_start: int = 0
     is_history: bool = False

@@ -92,7 +92,7 @@ def claim_of(contract: Contract, schedule: Schedule, run: StartedRun, implies_en
             return Claim(Rank.STARTED, run.at, run.job, awaiting)
         return Claim(Rank.ENDED_LATE, run.at, run.job, _around(schedule, run.at, 32 * NS_PER_DAY, 1)[0])
     found = [slot for at in dict.fromkeys(starts) for slot in slots_for(schedule, at)]
-    slots = tuple(dict.fromkeys(slot for slot in found if slot <= run.at or not run.follows_gap))
+    slots = tuple(dict.fromkeys(slot for slot in found if slot <= run.at or not run.cannot_be_early))
     is_early_ending = run.is_ending and bool(slots) and run.at < slots[0]
     is_early_ending |= run.is_cancelled and bool(slots) and run.at < slots[0] - SKEW
     return Claim(Rank.ENDED_EARLY if is_early_ending else Rank.STARTED, starts[0], run.job, slots)

@@ -26,7 +26,7 @@ from finality.clock import NS_PER_DAY
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.errors import Rejected
-from finality.core.event import ENDED, ORDER_LABEL, TRIGGER, UNSCHEDULED, is_time
+from finality.core.event import CONTINUES, ENDED, ORDER_LABEL, TRIGGER, UNSCHEDULED, is_time
 from finality.core.job_key import JobKey, parse_job_key
 from finality.core.jobs.describing.description import MAX_TEXT
 from finality.core.jobs.finished_jobs import FinishedJobs
@@ -34,6 +34,7 @@ from finality.core.series_aliases import NO_ALIASES, Aliases
 from finality.features.schedules.run_facts import StartedRun
 from finality.features.schedules.slot_assignment import SKEW
 from finality.index.series_members import is_placeholder_key, member_of
+from finality.index.successors import links_of
 
 WAITING = ("", "PENDING", "PAUSED", "UNKNOWN")
 _KEPT = 100_000  # open jobs of contracts with a schedule, and as many that have ended
@@ -227,6 +228,7 @@ class BegunRuns:
             return None  # A later event may still say whose run this is.
         is_repeat = known.has_begun and at == known.at
         known.reported = known.reported if is_repeat else now_ns
+        is_linked = CONTINUES in known.labels and not known.is_scheduled
         run = StartedRun(
             *(said.job, at, known.slot, known.is_scheduled, known.series, known.is_unscheduled, is_repeat),
             is_ending=is_ending,
@@ -245,6 +247,7 @@ class BegunRuns:
             certified_start=max((start for start, _ in known.starts if at < start <= known.starts[0][1]), default=0),
             is_history=bool(said.history),
             has_succeeded=bool(known.success),
+            links=links_of(said.job, "", "", known.labels) if is_linked else (),
         )
         is_retry = (
             said.attempt > 1 or int(said.start or 0) > at or 0 < known.end < int(said.start or said.end or said.at or 0)

@@ -40,5 +40,5 @@ def test_an_ending_whose_start_fell_into_a_gap_does_not_hide_the_next_missed_slo
     run = StartedRun("slow", MIDNIGHT + end, is_ending=is_ending)
     assert ends_earlier_slot(table, [MIDNIGHT], run) == is_earlier
     table.decide(MIDNIGHT + 90 * MINUTE)
-    slot = table.began(run._replace(follows_gap=ends_earlier_slot(table, [MIDNIGHT + HOUR, MIDNIGHT], run)))
+    slot = table.began(run._replace(cannot_be_early=ends_earlier_slot(table, [MIDNIGHT + HOUR, MIDNIGHT], run)))
     assert (slot == MIDNIGHT + HOUR) == (end < HOUR and not is_earlier)
