@@ -50,6 +50,19 @@ def test_both_implementations_agree_across_the_switch(seed, first):
     assert switched >= 5
 
 
+@pytest.mark.parametrize(
+    ("seed", "first", "generator"),
+    [
+        pytest.param(164, 4, "timed", id="a skipped attempt that ran beyond runTime"),
+        pytest.param(182, 4, "drawn", id="a converted job with several starts"),
+        pytest.param(298, 6, "drawn", id="too many metrics in a report that is merged"),
+    ],
+)
+def test_both_implementations_agree_on_rare_jobs(seed, first, generator):
+    name = f"{generator}, seed {seed}, from version {first} to 7"
+    assert compare(name, histories_of(seed, 7, first)[name]).fold_version == 7
+
+
 @pytest.mark.parametrize("seed", SEEDS)
 def test_both_implementations_agree_on_accepted_skips_and_lists_of_bounds(seed):
     outcomes = []

@@ -134,7 +134,8 @@ def _value(reports: list[_Report]) -> tuple[Order, str, bool]:
     times = [one.time for one in left if one.time is not None]
     if len(times) == len(left):
         left = [one for one in left if one.time == max(times)]
-    return left[0].order, left[0].text, _disagree(left)
+    order, text = max((one.order, one.text) for one in left)
+    return order, text, _disagree(left)
 
 
 def _kind(one: _Report) -> tuple[int, bool]:

@@ -155,7 +155,7 @@ class _Visit:
 
     def _record_miss(self, attempt: Attempt, found: Judgement) -> None:
         run_time = self.job.contract.run_time
-        if found.delta.get("runTime") == "UNMET" and attempt.start is not None and run_time:
+        if run_time and attempt.start is not None and is_before(attempt.start + run_time, attempt.end):
             self._note_overrun(Limit(attempt.start + run_time + 1, "runTime", attempt.start, attempt.end))
         attempt.missed = self._missed_time(attempt, found)
         actual = dict(found.actual)

@@ -117,10 +117,9 @@ class Reports:
     def add(self, report: Report) -> None:
         """Add a report, or merge it into the one with the same number and kind."""
         place = (report.number, report.kind, sort_key(report.first) if report.is_kept_by_time else 0)
-        if place in self._by_place:
-            report = joined([self._by_place[place], report])
-        self._by_place[place] = report
-        self.has_overflowed = self.has_overflowed or report.has_overflowed
+        merged = joined([self._by_place[place], report]) if place in self._by_place else report
+        self._by_place[place] = merged
+        self.has_overflowed = self.has_overflowed or report.has_overflowed or merged.has_overflowed
 
     def in_order(self) -> list[Report]:
         """Return the reports, sorted by number, kind and first time."""
