@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from datetime import datetime
+
 from promises.exemptions import exempt
-from promises.judge.evidence import MINUTE, Violation
+from promises.judge.evidence import MINUTE, SKEW_S, Violation
 
 _CATCH_UP_S = 3 * MINUTE  # After a long stop, up to seven summaries follow each other.
 
@@ -51,10 +53,11 @@ def counts_equal_the_report(judge):
 
 
 def _is_outdated(judge, summary):
-    """Whether the API was down when a summary arrived, and took further reports before the manager could read again."""
-    returns = [gap.end for gap in judge.gaps_between(summary.at, summary.at)]
+    """Whether the API was down when a summary was made, and took further reports before the manager could read it."""
+    made = max(datetime.fromisoformat(summary.data["made"]).timestamp(), summary.at - SKEW_S)
+    returns = [gap.end for gap in judge.gaps_between(made, summary.at)]
     reports = (report for run in judge.company.runs for attempt in run.attempts for report in attempt.reports)
-    return bool(returns) and any(summary.at < report.arrived <= max(returns) + 1 for report in reports)
+    return bool(returns) and any(made < report.arrived <= max(returns) + 1 for report in reports)
 
 
 CHECKS = (each_period_is_summarized, repeats_keep_their_id, counts_equal_the_report)
