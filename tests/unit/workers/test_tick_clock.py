@@ -88,3 +88,13 @@ def test_redis_clock_is_read_once_a_second_and_rarely_until_it_responds(monkeypa
         now += step
         told.append(clock())
     assert told == [None, None, START + SECOND // 4, START + 3 * SECOND // 4, None, START + 2 * SECOND]
+
+
+def test_a_voter_does_not_count_as_stopped_before_its_clock_could_move() -> None:
+    """A reconciler that shuts down right after its start must still save its state."""
+    clocks = Clocks()
+    rows = {"r1": VoterState("r1", "boot", START, ())}
+    clocks.look(rows, HOUR)
+    assert clocks.not_stopped(HOUR + SECOND) == {"r1"}
+    clocks.look(rows, HOUR + 4 * SECOND)
+    assert clocks.not_stopped(HOUR + 4 * SECOND) == set()
