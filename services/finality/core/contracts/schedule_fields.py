@@ -15,6 +15,7 @@ FINISH_METRIC = "finality.finish_by"
 TIME_LIMIT_METRIC = "finality.time_limit"  # the seconds after its creation at which the validator finds a run overdue
 NO_ACTION_METRIC = "finality.no_action"  # A job with this metric starts no action.
 FILLS_SLOT = "finality.fills_slot"  # The validator sets this condition to false to take a slot back.
+OWN_DEADLINE = "finality.own_deadline"  # the condition of a retry whose deadline does not count from its slot
 
 Lines = Annotated[
     str,

@@ -44,6 +44,7 @@ SEEN_UNDER_7 = 262144  # The job was first seen under fold version 7.
 BY_START = 524288  # Each of its unnumbered starts is an attempt.
 INCOMPLETE = 1048576  # Retention may have deleted some of its reports.
 WAS_SATISFIED = 2097152  # It was restored after a loss from an entry with that outcome.
+OWN_DEADLINE = 4194304  # None of its slots counts.
 _TIMERS = {"deadline": 0, "settle": 0, "hold": 0, "lease": 0, "command": 0}
 
 
@@ -188,7 +189,7 @@ class Job:
         if not event["slot"]:
             return False
         is_scheduled = "expect" in self.contract.spec and event["labels"].get("trigger") not in ("manual", "backfill")
-        return version < 3 or (is_scheduled and RERUN not in self.flags)
+        return version < 3 or (is_scheduled and self.flags.isdisjoint((RERUN, OWN_DEADLINE)))
 
     def observe(self, event: dict[str, Any], version: int, phase_counts: bool = True) -> bool:
         """Merge an event into the job under a fold version.

@@ -6,7 +6,7 @@ import re
 from typing import Any
 
 from finality.verify.refold.attempts.run import Limit
-from finality.verify.refold.job_state import BEYOND_LIMIT, BY_START, DISPUTED, EXPIRED, IMPORTED, Job
+from finality.verify.refold.job_state import BEYOND_LIMIT, BY_START, DISPUTED, EXPIRED, IMPORTED, OWN_DEADLINE, Job
 from finality.verify.refold.parse_events import ENDED, time_of
 from finality.verify.refold.partition_interface import World
 
@@ -74,6 +74,8 @@ def prepare(world: World, job: Job, event: dict[str, Any]) -> None:
     if world.fold_version >= 7 and event["conditions"].get("finality.by_start"):
         job.flags.add(BY_START)
         job.evidence.count_each_start()
+    if world.fold_version >= 7 and event["conditions"].get("finality.own_deadline"):
+        _ignore_slots(world, job)
     if not job.is_v5 and job.contract.deadline and _is_new_attempt(job, event) and _restarts(job, event, is_open):
         job.restart = event["start"]
         job.rare = True
@@ -84,6 +86,17 @@ def prepare(world: World, job: Job, event: dict[str, Any]) -> None:
     is_ending = event["phase"] in ENDED and not job.evidence.ended
     if is_open and is_ending and 0 < job.timers["deadline"] <= world.log_time:
         job.flags.add(EXPIRED)
+
+
+def _ignore_slots(world: World, job: Job) -> None:
+    has_timer_of_slot = job.scheduled_end is not None and job.key in world.open_jobs and job.timers["deadline"] != 0
+    job.flags.add(OWN_DEADLINE)
+    job.evidence.slot = job.slot = None
+    if has_timer_of_slot and job.contract.deadline:
+        due = 0 if job.begun is None else job.begun + job.contract.deadline
+        is_ahead = due > world.log_time
+        timer = world.alarm(job.key, "deadline", due) if is_ahead else world.start(job.key, "deadline", MINUTE)
+        job.timers["deadline"] = timer
 
 
 def _is_new_attempt(job: Job, event: dict[str, Any]) -> bool:
