@@ -37,6 +37,7 @@ REGRESSION_DAYS = (
     102_000_016,  # a silenced slot joins a notice that was sent
     123_000_116,  # a failover loses the request for a rerun, which fails before its job has an outcome
     200_000_027,  # a failover loses the success that had recovered a flapping alert
+    200_000_040,  # a dependant misses while the late ending of its upstream run is settling
     994_007,  # a failover loses the start of a run that ends within the grace period of the next, empty slot
 )
 SAVED_STORIES = sorted(Path(__file__).with_name("saved").glob("*.json"))

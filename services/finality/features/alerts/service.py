@@ -49,6 +49,7 @@ from finality.features.alerts.receiver_matching import route_for
 from finality.features.alerts.receivers.factory import key_of, kind_of
 from finality.features.alerts.receivers.slack_bot import SlackBot
 from finality.features.alerts.redacted import redacted_news
+from finality.features.alerts.rules.downtime_tracking import last_shutdown_ms
 from finality.features.alerts.silences import Silence, silences_of
 from finality.features.alerts.slack_message_editor import MessageEditor
 from finality.features.alerts.slack_threads import Threads
@@ -149,6 +150,7 @@ class Alerting:
             self._outbox = Outbox(
                 self._quiet, self._receivers(), *stored, self.now_ms(), self._choices.get(self._notes, now_ns)
             )
+            self._outbox.followed_until_ms = last_shutdown_ms(self._notes, now_ns)
             self._revision = self._notes_revision()
         return self._outbox
 

@@ -27,6 +27,16 @@ def absent_link(series: str) -> str:
     return f"absent {series}"
 
 
+def settling_link(job: str) -> str:
+    """Return the key that links a miss to an upstream run that looks healthy, in case its outcome is a miss."""
+    return f"settling {job}"
+
+
+def is_mutual(link: str) -> bool:
+    """Whether all misses that have this link are one incident. The other links only await an upstream miss."""
+    return not link.startswith((absent_link(""), settling_link("")))
+
+
 def overlaps(member: str, other: str) -> bool:
     """Whether a run of one member of a series also counts for the other. An empty key matches all members."""
     return member == other or not (member and other) or Member.parse(member).overlaps(Member.parse(other))
@@ -58,7 +68,7 @@ def already_heard(miss: Miss, misses: MissTable, alerts: Mapping[str, StoredAler
     if any(has_open_alert(alerts, other) for other in _related(miss, misses)):
         return {}
     for link in (*miss.links, miss.subject) if miss.end_reason == "recovered" and not miss.unreached_threshold else ():
-        for other in () if link.startswith(absent_link("")) else misses.find("link", (miss.tenant, link)):
+        for other in misses.find("link", (miss.tenant, link)) if is_mutual(link) else ():
             heard = {name: one for name, one in other.receipts.items() if one.reaches and one.at}
             if heard.keys() >= miss.receipts.keys():
                 return {name: Receipt("merged", heard[name].at, heard[name].detail) for name in miss.receipts}
@@ -71,11 +81,11 @@ def has_open_alert(alerts: Mapping[str, StoredAlert], miss: Miss) -> bool:
 
 
 def _related(miss: Miss, misses: MissTable) -> Iterator[Miss]:
-    for link in (*miss.links, miss.subject):
-        if not link.startswith(absent_link("")):
-            yield from misses.find("link", (miss.tenant, link))
+    for link in filter(is_mutual, (*miss.links, miss.subject)):
+        yield from misses.find("link", (miss.tenant, link))
     if miss.cause not in ENDINGS:
         return
+    yield from misses.find("link", (miss.tenant, settling_link(miss.subject)))
     awaited = [miss.series]
     if miss.upstream is not None and absent_link(miss.upstream.series) in miss.links:
         awaited.append(miss.upstream.series)
@@ -114,16 +124,18 @@ def holding_misses(alert: StoredAlert, own: Collection[Miss], misses: MissTable)
     return [miss for miss in named.values() if any(holds(other, miss) for other in misses.find("failing", miss.scope))]
 
 
-def ends_at(alert: StoredAlert, own: Collection[Miss], quiet: int, started: int = 0) -> int:
+def ends_at(alert: StoredAlert, own: Collection[Miss], quiet: int, started: int = 0, followed_until_ms: int = 0) -> int:
     """Return when an alert without failing runs may end. It waits if it flaps, or if only an unrelated run succeeded.
 
-    `started` is when the validator started. The outcomes of dependent runs may have been waiting for that.
+    `started` is when the validator started. The outcomes of dependent runs may have been waiting for that, unless the
+    previous validator was still running when their time was up.
     """
     if any(miss.end_reason == "closed" for miss in own):
         return 0  # It cannot be shown as recovered, so it would call healthy series failing while it waits.
     is_unproven = any(not miss.series and miss.end_reason == "recovered" for miss in own)
-    waits = (max(miss.ended + _DEPENDANTS_MS, started + _CATCH_UP_MS) for miss in own if miss.has_dependants)
-    settled = max(waits, default=0)
+    settled = max((miss.ended + _DEPENDANTS_MS for miss in own if miss.has_dependants), default=0)
+    if settled > followed_until_ms:
+        settled = max(settled, started + _CATCH_UP_MS)
     awaiting = (miss for miss in own if any(link.startswith(absent_link("")) for link in miss.links))
     settled = max([settled, *(miss.joined + _DEPENDANTS_MS for miss in awaiting)])  # Their root may still miss.
     return max(settled, alert.last_added_ms + quiet if is_unproven or _is_flapping(alert, own) else 0)

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from msgspec.structs import replace
 
 from finality.features.alerts.alert_state import StoredAlert
-from finality.features.alerts.outbox.grouping import absent_link, has_open_alert
+from finality.features.alerts.outbox.grouping import has_open_alert, is_mutual
 from finality.features.alerts.outbox.miss_records import Miss
 from finality.features.alerts.outbox.miss_table import MissTable
 
@@ -60,11 +60,7 @@ def _anchor(cause: Miss, alerts: Mapping[str, StoredAlert], misses: MissTable) -
 
     A miss below its failure threshold has no alert, but a linked upstream or downstream miss may have opened one.
     """
-    links = [
-        link
-        for link in (cause.subject, *cause.links)
-        if cause.unreached_threshold and not link.startswith(absent_link(""))
-    ]
+    links = filter(is_mutual, (cause.subject, *cause.links)) if cause.unreached_threshold else ()
     related = (one for link in links for one in misses.find("link", (cause.tenant, link)))
     return next((one for one in related if has_open_alert(alerts, one)), cause)
 

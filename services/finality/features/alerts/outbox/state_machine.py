@@ -87,6 +87,7 @@ class Outbox:
         self._is_behind = False
         self._slowed: set[str] = set()  # the alerts that wait for the end of a backlog
         self._started = now_ms
+        self.followed_until_ms = 0  # An earlier validator is known to have read the misses up to this time.
         self._sequence = 0
         self._sweep_at = now_ms + _SWEEP_MS
         for miss in sorted(misses, key=lambda miss: miss.sequence):
@@ -568,7 +569,7 @@ class Outbox:
         elif self._is_behind and (alert.is_summary or len(own) > _MANY) and now_ms < alert.last_added_ms + _STORM_MS:
             self._slowed.add(ident)  # The unread misses of this storm would open another alert.
             return alert.last_added_ms + _STORM_MS
-        elif now_ms < (at := grouping.ends_at(alert, own, self._quiet, self._started)):
+        elif now_ms < (at := grouping.ends_at(alert, own, self._quiet, self._started, self.followed_until_ms)):
             return at
         else:
             alert.end(now_ms, grouping.ending_of(own))

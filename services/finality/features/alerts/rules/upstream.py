@@ -116,6 +116,18 @@ def upstream_of(
     return chain(subject, own) if own is not None and own.terms is not None else []
 
 
+def settling_upstream(run: StoredRun, contract: Contract | None, jobs: IndexReader) -> list[str]:
+    """Return the upstream runs that have ended without an outcome so far, and whose results a run still awaits.
+
+    Such a run can look healthy although it has ended late, because only its outcome shows its end.
+    """
+    terms = contract.terms.after if contract is not None and contract.terms is not None else {}
+    awaited = [term.series for item, term in terms.items() if run.delta.get(item) == "UNKNOWN"]
+    queries = (RunQuery(run.tenant, 1, series, until=run.began, newest_first=True) for series in awaited)
+    latest = (row.run for query in queries for row in jobs.runs(query))
+    return [one.job for one in latest if one.phase in ENDED and not one.outcome]
+
+
 def _contract_naming(tenant: str, names: Sequence[str], applied: Sequence[Contract]) -> Contract | None:
     dependent = (one for one in applied if one.terms is not None and one.tenant == tenant)
     return next((one for one in dependent if named_series(one) in names), None)
