@@ -1,6 +1,7 @@
 """A pytest plugin with which the release check continues an interrupted or failed run. CI does not load it.
 
 With `--resume FILE`, pytest appends each test that passes to the file, and leaves out those that it already lists.
+It appends each failure to the file with the suffix `.failures`, because pytest shows them only after the last test.
 """
 
 from __future__ import annotations
@@ -46,6 +47,9 @@ class PassRecorder:
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         """Append a pass at once, so that it survives an interruption. A failure withdraws an earlier pass."""
+        if report.failed:
+            with self._file.with_suffix(".failures").open("a", encoding="utf-8") as file:
+                file.write(f"== {report.nodeid} ({report.when})\n{report.longreprtext}\n")
         if report.when == "call" and report.passed:
             self._passed.add(report.nodeid)
         elif report.when == "teardown" and report.passed and report.nodeid in self._passed:

@@ -127,6 +127,7 @@ def test_an_interrupted_part_resumes_with_the_tests_that_have_not_passed(project
     (project.root / "interrupt").unlink()
     assert not check.run(["quick", "long"])
     assert project.ran() == ["prepares", "interrupted", "broken"]
+    assert "::test_broken (call)" in (project.root / "build/release-check/long/passed-1.failures").read_text()
 
     (project.root / "broken").unlink()
     assert check.run(["quick", "long"])
