@@ -63,6 +63,15 @@ function wantedChildren(old, fresh, held) {
   return children.map((child) => (isStaying.has(child) && staying.shift()) || child)
 }
 
+/** Returns the node without a key that `child` updates, if any. A table or list is also found behind other nodes. */
+function alike(next, child) {
+  const hasRows = child.nodeName === 'TABLE' || LISTS.has(child.nodeName)
+  for (let node = next; node; node = hasRows && firstRendered(node.nextSibling)) {
+    if (node.nodeName === child.nodeName && keyOf(node) === undefined) return node
+  }
+  return null
+}
+
 function patchChildren(old, fresh, held) {
   const children = wantedChildren(old, fresh, held)
   let waits = children.length !== fresh.childNodes.length || children.some((child, at) => child !== fresh.childNodes[at])
@@ -74,8 +83,7 @@ function patchChildren(old, fresh, held) {
   }
   let next = firstRendered(old.firstChild)
   for (const child of children) {
-    const alike = next && next.nodeName === child.nodeName && keyOf(next) === undefined ? next : null
-    const known = keyOf(child) === undefined ? alike : keyed.get(keyOf(child))
+    const known = keyOf(child) === undefined ? alike(next, child) : keyed.get(keyOf(child))
     keyed.delete(keyOf(child))
     if (known && known === next) next = firstRendered(next.nextSibling)
     else old.insertBefore(known ?? child, next)
