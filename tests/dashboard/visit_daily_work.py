@@ -176,7 +176,7 @@ def single_site(browser: Browser, base: str) -> list[str]:
     visitor.look_in_all_views("health")
     visitor.open("/settings")
     page.get_by_role("button", name="New token…").click()
-    expect(page.get_by_label("Tenants")).to_be_hidden()
+    expect(page.get_by_label("Tenants")).to_have_value("acme")  # A token starts with the narrowest scope.
     return visitor.wrong
 
 
