@@ -48,7 +48,7 @@ class FinishedJobs:
 
     def get(self, key: str) -> Job | None:
         """Return a finished job, or None."""
-        return self[key] if key in self else None  # noqa: SIM401
+        return self[key] if key in self else None
 
     def add(self, job: Job) -> None:
         """Add a job that has just finished."""
