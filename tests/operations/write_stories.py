@@ -273,6 +273,8 @@ def only_actions_that_rerun_the_job_are_offered(site):
     offered = _operate(site, "GET", "actions?job=acme/canonical/prod/run/rerun-1").json()
     assert [row["name"] for row in offered] == ["in-scope", "rerun", "same-script"]
     assert site.request("stranger", "GET", "actions?job=acme/canonical/prod/run/rerun-1").status_code == 404
+    _fail(site, "a%2Fb", "rerun-me")
+    assert _operate(site, "GET", "actions?job=acme/canonical/prod/run/a%252Fb").json() == offered
 
 
 def a_team_sees_only_the_records_that_name_it(site):

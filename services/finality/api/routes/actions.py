@@ -19,7 +19,7 @@ from finality.api.http.job_responses import job_of, order_of
 from finality.api.http.team_filter import of_team
 from finality.api.operations.actions import decide_action_request, find_action_requests
 from finality.api.operations.jobs import request_rerun
-from finality.api.routes.job import Key, visible_job
+from finality.api.routes.job import Key, job_with_key, visible_job
 from finality.api.routes.jobs import Word
 from finality.api.routes.series import Labels, Owner
 from finality.core.event import ORDER_LABEL
@@ -45,7 +45,7 @@ def rerun_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         """Lists the actions that the executor has loaded."""
         known = backend.notes.actions
         principal = authenticated_principal(request)
-        run = visible_job(backend, principal, job)[1].run if job else None
+        run = job_with_key(backend, principal, job)[1].run if job else None
         return [
             ActionRow(tenant=tenant, name=name, needs_approval=bool(action.approval_s))
             for tenant, own in sorted(known.tenants.items() if known else ())

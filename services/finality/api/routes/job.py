@@ -60,13 +60,18 @@ Ask = Request[Any, Any, Any]
 
 
 def visible_job(backend: ServedBackend, principal: Principal, segment: str) -> tuple[str, Row]:
-    """Return the job that a path segment names. Raises 404 both for an unknown job and for another tenant's.
+    """Return the job that a path segment names. Raises as `job_with_key` does."""
+    return job_with_key(backend, principal, *readings_of(segment))
+
+
+def job_with_key(backend: ServedBackend, principal: Principal, *keys: str) -> tuple[str, Row]:
+    """Return the first job with one of these keys. Raises 404 both for an unknown job and for another tenant's.
 
     While the index is catching up, it raises 503 instead.
     """
     catching_up = backend.runs.index.catching_up  # Read it first, because the index may catch up during the lookup.
     caller = Caller(principal)
-    for key in readings_of(segment):
+    for key in keys:
         with suppress(UsageError):  # This interpretation is not a valid key, or it is another tenant's.
             found = find_run(caller, backend, key, Freshness.RECENT)
             if found is not None and found.row is not None:
