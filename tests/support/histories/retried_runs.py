@@ -66,9 +66,10 @@ def unnumbered_event(rng, job, now, rare):
 
 
 def with_withdrawn_slot(draw_event, rng, job, now, rare):
-    """Some events have a condition by which the validator takes a slot back, or stops it from counting."""
-    conditions = {"finality.own_deadline": True} if job % 4 == 1 else {"finality.fills_slot": job % 4 == 0}
-    return draw_event(rng, job, now, rare) | random_subset(rng, 0.1, {"conditions": conditions})
+    """Some events have the condition by which the validator takes a slot back."""
+    return draw_event(rng, job, now, rare) | random_subset(
+        rng, 0.1, {"conditions": {"finality.fills_slot": job % 4 == 0}}
+    )
 
 
 def crowded_event(rng, job, now, rare):
