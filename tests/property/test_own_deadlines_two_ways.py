@@ -14,8 +14,8 @@ pytestmark = pytest.mark.slow
 
 
 def with_own_deadline(record):
-    """The generator's events that confirm a slot give their job its own deadline instead."""
-    value = record.value and record.value.replace(b'"finality.fills_slot": true', b'"finality.own_deadline": true')
+    """The generator's events that take a slot back give their job its own deadline instead."""
+    value = record.value and record.value.replace(b'"finality.fills_slot": false', b'"finality.own_deadline": true')
     return Record(0, 0, record.key, value, record.headers)
 
 
