@@ -66,7 +66,7 @@ def test_both_implementations_agree_on_rare_jobs(seed, first, generator):
 @pytest.mark.parametrize("seed", SEEDS)
 def test_both_implementations_agree_on_accepted_skips_and_lists_of_bounds(seed):
     outcomes = []
-    for own_seed in range(seed, seed + 4):
+    for own_seed in range(seed, seed + 6):
         for name, history in histories_of(own_seed, 7).items():
             if "skips and bounds" in name:
                 compare(name, history)
