@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from support.engine.engine import COMPILE_BASE, Engine, running_engine
+from support.engine.engine import Engine, running_engine
 
 
 @pytest.fixture(scope="session")
@@ -16,7 +16,7 @@ def engine() -> Iterator[Engine]:
     Compiling the accelerator again would take two minutes, so only the suite `profiles` runs that stage of the build.
     """
     with running_engine() as started:
-        started.sh(f"deploy/local-images/build base kafka valkey && {COMPILE_BASE}")
+        started.sh("deploy/local-images/build base kafka valkey")
         started.sh('deploy/local-images/native "$NATIVE" && deploy/image/build', NATIVE=str(started.folder / "native"))
         with started.reporting_crashes():
             yield started

@@ -32,11 +32,6 @@ while read -r id image code; do
   docker logs "$id" 2>&1 | grep unexpected
 done
 """
-# The stand-in base has no compiled standard library, so every service would compile it again at each start.
-COMPILE_BASE = (
-    "printf 'FROM finality-local/base\\nRUN python3 -m compileall -q /usr/lib/python3*\\n'"
-    " | docker build --quiet --tag finality-local/base -"
-)
 
 
 class Engine:

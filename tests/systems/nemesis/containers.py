@@ -5,7 +5,7 @@ import os
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 
-from support.engine.engine import COMPILE_BASE, running_engine
+from support.engine.engine import running_engine
 from support.engine.project import Project
 from support.tree import ROOT
 from systems.nemesis.faults import EVERYTHING, Fault, added_partitions
@@ -80,7 +80,7 @@ def _disconnected(engine, services, causes, *networks):
 def containers(folder: Path):
     with ExitStack() as running:
         engine = running.enter_context(running_engine())
-        engine.sh(f"deploy/local-images/build base kafka valkey && {COMPILE_BASE}")
+        engine.sh("deploy/local-images/build base kafka valkey")
         engine.sh('deploy/local-images/native "$NATIVE" && deploy/image/build', NATIVE=str(engine.folder / "native"))
         running.enter_context(_inside(engine.network))
         receivers = running.enter_context(closing(Receivers(_GATEWAY)))

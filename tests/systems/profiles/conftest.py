@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from support.engine.engine import COMPILE_BASE, running_engine
+from support.engine.engine import running_engine
 
 
 @pytest.fixture(scope="module")
 def engine():
     with running_engine() as started:
-        started.sh(f"deploy/local-images/build && {COMPILE_BASE}")
+        started.sh("deploy/local-images/build")
         started.sh("deploy/image/build")
         with started.reporting_crashes():
             yield started
