@@ -24,7 +24,7 @@ HOST = ROOT / "deploy" / "compose" / "host.toml"
 LONG_TIMEOUTS_FILE = "tests/support/engine/patient.yaml"
 SERVICES = ("ingest", "r1", "r2", "r3", "projector", "copier", "standby")
 FAILOVER_SERVICES = ("copier-primary", "validator", "ingest-dr", "projector-dr", "validator-dr")
-LIST_LEFTOVERS = "docker ps -aq; docker volume ls -q; docker network ls -q --filter type=custom"
+LIST_LEFTOVERS = "docker ps -a --format '{{.Names}}'; docker volume ls -q; docker network ls -q --filter type=custom"
 TIMEOUT_S = 900.0
 
 Outcomes = dict[str, tuple[str, str]]
@@ -138,7 +138,8 @@ def running(project: Project) -> Iterator[Project]:
         yield project
     finally:
         project.compose("--profile '*' down -v --timeout 3")  # The data is deleted, so nothing needs to drain.
-    assert project.engine.sh(LIST_LEFTOVERS) == ""
+    leftovers = project.engine.sh(LIST_LEFTOVERS)
+    assert not leftovers, leftovers
 
 
 def known_outcomes(borg_rows: Sequence[bytes] = ()) -> Outcomes:
