@@ -15,6 +15,9 @@ from support.engine.engine import Engine
 from support.engine.project import SERVICES, Project, known_outcomes, running
 from support.waiting import until
 
+# This keeps the image below 300 MB on a minimal Debian with Python. The stand-in base is far larger than that one.
+MAX_ADDED_BYTES = 223_500_000
+
 
 @pytest.fixture(scope="module")
 def sites(engine: Engine) -> Iterator[Project]:
@@ -54,6 +57,7 @@ def test_dashboard_and_alerts_start_once_there_is_a_token(sites: Project) -> Non
 
 def test_image_is_small_and_runs_as_non_root(engine: Engine) -> None:
     image = json.loads(engine.sh('docker image inspect "$FINALITY_IMAGE"'))[0]
-    assert image["Size"] < 300_000_000
+    base = json.loads(engine.sh('docker image inspect "$BASE"'))[0]
+    assert image["Size"] - base["Size"] < MAX_ADDED_BYTES
     assert image["Config"]["User"] == "10001:10001"
     assert image["Config"]["Labels"]["org.opencontainers.image.revision"] == engine.sh("git rev-parse HEAD").strip()
