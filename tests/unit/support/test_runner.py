@@ -36,6 +36,14 @@ def stack3():
     pathlib.Path("runs").unlink()
     pathlib.Path("stopped").touch(exist_ok=False)
 """
+SAVED_STORIES = """
+import pathlib, pytest
+@pytest.fixture(scope="session")
+def player(worker_id):
+    pathlib.Path(worker_id).touch(exist_ok=False)
+@pytest.mark.parametrize("story", range(6))
+def test_saved_story_has_no_violations(player, story): pass
+"""
 
 
 def test_ci_runs_each_test_once_unless_it_has_the_marker_release(tmp_path):
@@ -92,3 +100,9 @@ def test_an_expensive_server_starts_once_and_stops_after_its_last_test(tmp_path)
     files = {"conftest.py": EXPENSIVE, "test_a.py": needs, "test_b.py": later, "test_c.py": needs}
     done = run_pytest(tmp_path, {f"tests/unit/{name}": text for name, text in files.items()})
     assert done.returncode == 0, done.stdout
+
+
+def test_the_workers_share_the_saved_stories_and_each_starts_one_player(tmp_path):
+    done = run_pytest(tmp_path, {"tests/promises/test_regressions.py": SAVED_STORIES}, "-n2")
+    assert "6 passed" in done.stdout
+    assert sorted(path.name for path in tmp_path.glob("gw*")) == ["gw0", "gw1"]
