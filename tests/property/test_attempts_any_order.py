@@ -18,7 +18,8 @@ from support.histories.attempted_runs import (
 from support.histories.long_partition import LongPartition
 from support.histories.small_partition import JOB
 
-RUNS = 36 * (int(os.environ.get("FINALITY_EFFORT", "0")) or 1)
+RUNS = 12 * (int(os.environ.get("FINALITY_EFFORT", "0")) or 1)
+SEEDS = [*range(RUNS), *(pytest.param(seed, marks=pytest.mark.release) for seed in range(RUNS, 3 * RUNS))]
 ALL_ORDERS = 6  # reports
 SAMPLED_ORDERS = 40
 
@@ -40,7 +41,7 @@ def result(spec, reports, rng):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(RUNS))
+@pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("draw", [random_reports, random_retry_reports])
 def test_the_last_outcome_is_the_same_in_every_order(draw, seed):
     rng = Random(seed)
