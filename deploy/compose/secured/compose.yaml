@@ -53,6 +53,13 @@ services:
       - authority.pem
       - {source: valkey-dr.pem, target: valkey.pem}
       - {source: valkey-dr.key, target: valkey.key}
+  witness:
+    <<: *valkey
+    secrets:
+      - authority.pem
+      - {source: witness.pem, target: valkey.pem}
+      - {source: witness.key, target: valkey.key}
+      - {source: witness.acl, target: /users/users.acl}
   postgres: # The server accepts only a key that no other user can read, so it gets a copy.
     user: "999:999"
     command:
@@ -167,6 +174,9 @@ secrets:
   valkey-primary.key: {file: .finality/secured/valkey-primary.key}
   valkey-dr.pem: {file: .finality/secured/valkey-dr.pem}
   valkey-dr.key: {file: .finality/secured/valkey-dr.key}
+  witness.pem: {file: .finality/secured/witness.pem}
+  witness.key: {file: .finality/secured/witness.key}
+  witness.acl: {file: .finality/secured/witness.acl}
   postgres-authority.pem: {file: .finality/secured/postgres-authority.pem}
   postgres.pem: {file: .finality/secured/postgres.pem}
   postgres.key: {file: .finality/secured/postgres.key}

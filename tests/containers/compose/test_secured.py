@@ -55,7 +55,7 @@ def test_logs_and_container_metadata_contain_no_secret(sites: Project) -> None:
     users = [line.split() for path in SECRETS.glob("*.users") for line in path.read_text().splitlines()]
     keys = [path.read_text().splitlines()[1] for path in SECRETS.glob("*.key")]
     hidden = {*keys, *(password for _, password in users)}
-    assert len(hidden) == len(users) + 6
+    assert len(hidden) == len(users) + 7
     logs = sites.compose("logs")
     containers = sites.engine.sh("docker inspect $(docker ps -aq)")
     assert all(name in logs for name in SERVICES)

@@ -12,11 +12,9 @@ import pytest
 from finality.lab.demo import packaged
 from support.cases.workload import borg_rows
 from support.engine.engine import Engine
+from support.engine.image_size import assert_small
 from support.engine.project import SERVICES, Project, known_outcomes, running
 from support.waiting import until
-
-# This keeps the image below 300 MB on a minimal Debian with Python. The stand-in base is far larger than that one.
-MAX_ADDED_BYTES = 223_500_000
 
 
 @pytest.fixture(scope="module")
@@ -57,7 +55,6 @@ def test_dashboard_and_alerts_start_once_there_is_a_token(sites: Project) -> Non
 
 def test_image_is_small_and_runs_as_non_root(engine: Engine) -> None:
     image = json.loads(engine.sh('docker image inspect "$FINALITY_IMAGE"'))[0]
-    base = json.loads(engine.sh('docker image inspect "$BASE"'))[0]
-    assert image["Size"] - base["Size"] < MAX_ADDED_BYTES
+    assert_small(engine)
     assert image["Config"]["User"] == "10001:10001"
     assert image["Config"]["Labels"]["org.opencontainers.image.revision"] == engine.sh("git rev-parse HEAD").strip()

@@ -5,10 +5,14 @@ from __future__ import annotations
 import json
 import re
 import shutil
+import time
 from contextlib import ExitStack, closing
 
 import pytest
+import redis
+from redis.exceptions import NoPermissionError
 
+from support.engine.image_size import assert_small
 from support.engine.project import FAILOVER_SERVICES, HOST, SERVICES, Project, running
 from support.tree import ROOT
 from support.workloads.declared import shows_working
@@ -20,6 +24,7 @@ SECURED = "deploy/compose/secured/compose.yaml"
 OUTSIDE = "tests/systems/profiles/outside.yaml"
 TARGET = "http://scheduler:8080"  # The example action calls it.
 DR_API = "http://127.0.0.1:8081"
+BEYOND_A_LEASE_S = 30
 RERUN = {"on": "VIOLATED", "action": "rerun", "budget": 1, "backoff": "0s", "expires": "10m"}
 CONTRACT = {"apiVersion": "finality.dev/v1alpha1", "kind": "StatefulJob", "metadata": {"name": "again"}}
 CONTRACT["spec"] = {"selector": {"series": "again"}, "targetState": {"phase": "SUCCEEDED"}, "compensations": [RERUN]}
@@ -88,7 +93,7 @@ def test_the_image_has_what_its_features_need(engine):
     assert "accelerator: in use" in engine.sh(f'{run} "$FINALITY_IMAGE" --version 2>&1')
     engine.sh(f'{run} --entrypoint python3 "$FINALITY_IMAGE" -c "$FEATURES"', FEATURES=FEATURES)
     assert "Usage" in engine.sh(f'{run} --tty "$FINALITY_IMAGE" jobs list --help')
-    assert json.loads(engine.sh('docker image inspect "$FINALITY_IMAGE"'))[0]["Size"] < 300_000_000
+    assert_small(engine)
 
 
 @shows_working("kafka-primary", "kafka-dr", "valkey-primary", "valkey-dr", "setup", *SERVICES)
@@ -171,3 +176,23 @@ def test_after_a_switchover_the_second_site_accepts_events_and_runs_actions(proj
     second = DeployedSite(DR_API, site.token, site.logs)
     second.send("default/canonical/shop/run/18", "FAILED", series="again")
     second.wait(lambda: "/jobs/18/rerun" in outside.posts(), "the action's request")
+
+
+@shows_working("witness")
+def test_the_profile_witness_backs_the_active_site_without_the_standby(project, site):
+    roles = {row["role"]: row["site"] for row in project.finality("site", "status", "--json").document["sites"]}
+    active = site if roles["active"] == "primary" else DeployedSite(DR_API, site.token, site.logs)
+    project.configure(re.sub(r"(?m)^# (\[failover\]|witness = )", r"\1", project.settings.read_text()))
+    project.add("witness")
+    project.compose("up --wait --wait-timeout 400 --no-deps --force-recreate r1 r2 r3 standby api api-dr")
+    project.compose(f"kill valkey-{roles['standby']}")
+    time.sleep(BEYOND_A_LEASE_S)
+    active.wait(lambda: active.request("GET", "health/active"), "the backing")
+    active.send("default/canonical/shop/run/backed", "FAILED")
+    active.job("run/backed", outcome="VIOLATED")
+    if project.is_secured:
+        passwords = dict(line.split() for line in (SECRETS / "witness.users").read_text().splitlines())
+        for login, error in (("", redis.AuthenticationError), (f"reader:{passwords['reader']}@", NoPermissionError)):
+            witness = redis.from_url(f"rediss://{login}127.0.0.1:36379", ssl_ca_certs=str(SECRETS / "authority.pem"))
+            with witness, pytest.raises(error):
+                witness.set("grant", "forged")
