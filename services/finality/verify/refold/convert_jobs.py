@@ -5,8 +5,11 @@ from __future__ import annotations
 import json
 from typing import Any
 
+from finality.verify.refold.attempts.collect_reports import keep_reports
+from finality.verify.refold.attempts.judge_attempts import judge_attempts
+from finality.verify.refold.attempts.run import Request
 from finality.verify.refold.hashing import canonical
-from finality.verify.refold.job_state import JUDGES_ATTEMPTS, ON_TRIAL
+from finality.verify.refold.job_state import JUDGES_ATTEMPTS, ON_TRIAL, Job
 from finality.verify.refold.parse_events import ENDED
 from finality.verify.refold.requirements.schedules import FINISH, finish_at
 
@@ -22,6 +25,7 @@ _VERSION_4_TAIL = ("0", None, "0")  # `silent_since`, the description and `store
 _TIER = 2**68  # From version 2 on, an ending is two tiers above the other events of its attempt.
 _NO_TIME = -(2**63)
 _MAX_TIME = 2**63 - 1
+_KEPT_ATTEMPTS = 10
 
 
 def converted(item: bytes) -> bytes:
@@ -39,6 +43,26 @@ def converted(item: bytes) -> bytes:
         if row[_RARE]:
             row[_RARE][1] = [value for metric in row[_RARE][1] if (value := _value(*metric))]
     return key + b"\0" + canonical(row)
+
+
+def store_earlier_requests(job: Job, now_ns: int) -> None:
+    """Store the requests that an open job made before it was converted, so that it stays open for their reruns.
+
+    The job has not recorded which attempt each request was for. None of its attempts has had a final outcome, so each
+    one that has been followed counts as having a request.
+    """
+    requested = [rule for rule in job.contract.compensations if job.budgets.get(rule["action"])]
+    if not requested:
+        return
+    rule = next((rule for rule in requested if rule["on"] == "EXPIRED"), requested[0])
+    run = keep_reports(job)
+    judge_attempts(job, run, is_open=True)
+    if (last := run.ruling.last_number) is None:
+        return
+    if last > 1 and not job.command:  # The last attempt is itself the answer.
+        last -= 1
+    for number in range(last + 1)[-_KEPT_ATTEMPTS:]:
+        run.requests[number] = Request(rule["on"], now_ns + rule["expires"])
 
 
 def _value(name: str, order: list[Any], text: str, is_contested: int) -> list[Any] | None:

@@ -12,7 +12,7 @@ from hashlib import sha256
 from typing import Any
 
 from finality.verify.refold.commands import Control
-from finality.verify.refold.convert_jobs import CONVERTING_VERSION, converted
+from finality.verify.refold.convert_jobs import CONVERTING_VERSION, converted, store_earlier_requests
 from finality.verify.refold.event_packs import Headers, events_of
 from finality.verify.refold.evict_old_jobs import AHEAD, Ageing, date_of_event, source_of
 from finality.verify.refold.finished_jobs import IN_MEMORY, FinishedJobs, Space
@@ -204,6 +204,7 @@ class Folding:
             if not job.is_v5:
                 self.open_jobs[key] = self.job_of_item(converted(job.item()))
                 self.open_jobs[key].requests = job.requests
+                store_earlier_requests(self.open_jobs[key], self.log_time - self.ahead)
         self.finished.store()
         for key in self.finished.stored:
             self.finished.replace(key, converted(self.finished.stored_item(key) or b""))
