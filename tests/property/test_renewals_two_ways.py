@@ -1,8 +1,10 @@
 """The fold and the verifier agree on histories in which the executor renews its requests."""
 
 import json
+import re
 from random import Random
 
+import pytest
 from msgspec.structs import replace
 
 from finality.core.log.accept_input import Home
@@ -34,10 +36,21 @@ def with_renewals(history, rng):
     return History(history.genesis, records), restarted
 
 
-def test_both_implementations_renew_requests_alike():
+def with_shared_actions(history):
+    """Return the history with a first compensation in each contract that has the same action for another outcome."""
+    first = b'"compensations":[{"action":"again","expires":"45s","on":"UNPROVEN"},'
+    records = [
+        replace(record, value=re.sub(rb'"compensations": ?\[(?={)', first, record.value)) for record in history.records
+    ]
+    return History(history.genesis, records)
+
+
+@pytest.mark.parametrize("has_shared_actions", [False, True])
+def test_both_implementations_renew_requests_alike(has_shared_actions):
     restarted = 0
     for seed in range(30):
-        history, count = with_renewals(retried_history(seed, 150, "ticks")[0], Random(seed))
+        history = retried_history(seed, 150, "ticks")[0]
+        history, count = with_renewals(with_shared_actions(history) if has_shared_actions else history, Random(seed))
         compare(history, restore_every=23)
         restarted += count
     assert restarted > 10

@@ -92,9 +92,8 @@ class Orders:
         """Handle an executor's response."""
         job.rare = True
         world = self.world
-        if world.fold_version >= 7 and answer["command"] == f"{job.command}/running" and (rule := self._ordered(job)):
-            job.timers["command"] = world.start(job.key, "command", rule["expires"])
-            store_request(job, rule["on"], world.log_time - world.ahead + rule["expires"])
+        if world.fold_version >= 7 and answer["command"] == f"{job.command}/running":
+            self._renew(job)
         if job.command in ("", "-") or answer["command"] != job.command:
             return
         rule = self._ordered(job)
@@ -103,6 +102,17 @@ class Orders:
             job.timers["command"] = 0
         elif rule is not None:
             self.world.breakers[_breaker(job.contract, rule["action"])] = (0, 0)
+
+    def _renew(self, job: Job) -> None:
+        world = self.world
+        rule = self._ordered(job)
+        if rule is None:
+            return
+        if job.run is not None and job.run.ruling.last_number in job.run.requests:
+            wanted = (rule["action"], job.run.requests[job.run.ruling.last_number].outcome)
+            rule = next((one for one in job.contract.compensations if (one["action"], one["on"]) == wanted), rule)
+        job.timers["command"] = world.start(job.key, "command", rule["expires"])
+        store_request(job, rule["on"], world.log_time - world.ahead + rule["expires"])
 
     def _ordered(self, job: Job) -> dict[str, Any] | None:
         """Return the compensation of the pending request, or None if a newer contract version has removed it."""

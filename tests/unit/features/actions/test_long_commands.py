@@ -62,6 +62,22 @@ def test_a_rerun_that_reports_only_its_late_success_satisfies_the_run():
     assert partition.outcomes() == ["outcome SATISFIED"]
 
 
+def test_a_renewal_follows_the_compensation_that_made_the_request():
+    reruns = [
+        {"on": on, "action": "rerun", "expires": expires} for on, expires in (("VIOLATED", "5ns"), ("EXPIRED", "90ns"))
+    ]
+    partition = Partition({"settle": "none", "deadline": "50ns", "compensations": reruns})
+    partition.tick()
+    partition.event("RUNNING", attempt=1, start=1, at=1)
+    partition.tick()
+    (request,) = (entry for entry in partition.tick(60) if entry["kind"] == "command")
+    partition.event(answers={"command": f"{request['id']}/running", "ok": True})
+    partition.tick()
+    partition.tick(10)
+    partition.event("SUCCEEDED", attempt=2, start=65, at=70, end=70)
+    assert partition.outcomes() == ["outcome SATISFIED"]
+
+
 @pytest.mark.parametrize("then", ["exit 0", ":"], ids=["obeys", "ignores"])
 def test_a_command_gets_sigterm_first_and_its_request_fails(tmp_path, monkeypatch, then):
     monkeypatch.setattr(program_end, "_GRACE_S", 2.0)
