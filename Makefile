@@ -68,8 +68,8 @@ lint: static
 	@$(BIN)/pytest tests/unit/tidy
 
 static: $(READY)
-	@$(BIN)/ruff check services tests
-	@$(BIN)/ruff format --check services tests
+	@$(BIN)/ruff check services tests deploy
+	@$(BIN)/ruff format --check services tests deploy
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports
 

@@ -23,7 +23,7 @@ class Backups(SourcePlugin):
             backup = str(record["backup"])
             status = str(record["status"])
             size = int(record.get("bytes", 0))
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             raise Reject("the record must be a JSON object with backup and status") from None
         self.bytes += size
         yield JobEvent(id=backup, phase=PHASES.get(status, "UNKNOWN"), name=backup, metrics={"bytes": size})
