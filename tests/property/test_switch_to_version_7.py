@@ -23,7 +23,7 @@ STATE_EVERY = 20  # records
 SEEDS = [0, *(pytest.param(seed, marks=pytest.mark.release) for seed in range(100, 340, 6))]
 
 
-def compare(name, history):
+def compare(name, history, state_every=STATE_EVERY):
     replica = Replica(history.genesis, 0, HOME, earlier=RefoldedState)
     refold = Refold(history.genesis, 0, *HOME)
     for number, record in enumerate(history.all):
@@ -32,7 +32,7 @@ def compare(name, history):
         replica.window.clear()
         expected = refold.feed_input(record.key, record.value, record.headers)
         assert rows == [(row["entry"], row["chain"], row["input_chain"]) for row in expected], f"{name}: {number}"
-        if number % STATE_EVERY == 0:
+        if number % state_every == 0:
             assert sorted(replica.fold.state.items()) == sorted(refold.state_items()), f"{name}: {number}"
     return replica.fold.state
 
@@ -55,12 +55,14 @@ def test_both_implementations_agree_across_the_switch(seed, first):
     [
         pytest.param(164, 4, "timed", id="a skipped attempt that ran beyond runTime"),
         pytest.param(182, 4, "drawn", id="a converted job with several starts"),
+        pytest.param(170, 4, "plain", id="a converted job whose requests change the shown attempt"),
+        pytest.param(5010, 3, "scheduled", id="a deadline in the past, and then a source that is behind"),
         pytest.param(298, 6, "drawn", id="too many metrics in a report that is merged"),
     ],
 )
 def test_both_implementations_agree_on_rare_jobs(seed, first, generator):
     name = f"{generator}, seed {seed}, from version {first} to 7"
-    assert compare(name, histories_of(seed, 7, first)[name]).fold_version == 7
+    assert compare(name, histories_of(seed, 7, first)[name], state_every=1).fold_version == 7
 
 
 @pytest.mark.parametrize("seed", SEEDS)

@@ -63,6 +63,7 @@ def store_earlier_requests(job: Job, now_ns: int) -> None:
         last -= 1
     for number in range(last + 1)[-_KEPT_ATTEMPTS:]:
         run.requests[number] = Request(rule["on"], now_ns + rule["expires"])
+    judge_attempts(job, run, is_open=True)  # The requests can change which attempt the job shows.
 
 
 def _value(name: str, order: list[Any], text: str, is_contested: int) -> list[Any] | None:

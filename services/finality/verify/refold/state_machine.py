@@ -200,11 +200,15 @@ class Folding:
 
     def convert_jobs(self) -> None:
         """Give every job the form that it has if it was first seen under fold version 5 or later."""
+        fired = set()  # As in a restored state, a deadline in the past counts as having fired.
         for key, job in list(self.open_jobs.items()):
             if not job.is_v5:
                 self.open_jobs[key] = self.job_of_item(converted(job.item()))
                 self.open_jobs[key].requests = job.requests
                 store_earlier_requests(self.open_jobs[key], self.log_time - self.ahead)
+                if job.timers["deadline"] <= self.log_time:
+                    fired.add((job.timers["deadline"], key, TIMERS.index("deadline")))
+        self._heap = sorted(timer for timer in self._heap if timer not in fired)
         self.finished.store()
         for key in self.finished.stored:
             self.finished.replace(key, converted(self.finished.stored_item(key) or b""))
