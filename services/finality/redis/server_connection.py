@@ -28,6 +28,7 @@ import hashlib
 import ssl
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from ssl import VERIFY_X509_STRICT
 from typing import Any, NamedTuple, Protocol, cast
 
 from redis.backoff import NoBackoff
@@ -156,6 +157,7 @@ def _connection(url: str, options: RedisOptions, configured_hosts: Sequence[str]
             "ssl_certfile": options.cert_file or None,
             "ssl_keyfile": options.key_file or None,
             "ssl_check_hostname": options.check_hostname,
+            "ssl_exclude_verify_flags": [VERIFY_X509_STRICT],  # Many private CAs lack the extensions that this demands.
         }
         if configured_hosts:
             kind = _RedirectedConnection
