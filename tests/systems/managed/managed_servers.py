@@ -14,6 +14,7 @@ import subprocess
 import sys
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
+from ssl import VERIFY_X509_STRICT
 from urllib.parse import urlsplit
 
 import psycopg
@@ -127,6 +128,7 @@ class ManagedServers:
             settings[name] += f",LOGIN://{HOST}:{self._login_ports[broker.site]}"
         settings["listener.security.protocol.map"] += ",LOGIN:SASL_PLAINTEXT"
         settings["create.topic.policy.class.name"] = "TopicPolicy"
+        settings["log.flush.interval.messages"] = 1  # One replica needs this, and the policy refuses it for a topic.
         settings["listener.name.login.sasl.enabled.mechanisms"] = "OAUTHBEARER"
         prefix = "listener.name.login.oauthbearer."
         settings[f"{prefix}connections.max.reauth.ms"] = _SESSION_MS
@@ -143,6 +145,8 @@ class ManagedServers:
         program.symlink_to(shutil.which("redis-check-rdb"))
         self.authority = Authority(self.folder)
         certificate, key = self.authority.issue("redis", address="192.0.2.1")  # Only the name localhost fits.
+        # Like many private authorities, this one leaves out the extensions that Python's strict check requires.
+        tls = {"ssl": True, "ssl_ca_certs": str(self.authority.file), "ssl_exclude_verify_flags": [VERIFY_X509_STRICT]}
         ports = choose_ports(6)
         places = list(zip(ports[:3], ports[3:], strict=True))
         nodes = []
@@ -162,7 +166,7 @@ class ManagedServers:
                 "cluster-config-file": f"nodes-{number}.conf",
             }
             words = [str(word) for name, value in options.items() for word in (f"--{name}", value)]
-            node = redis.Redis("localhost", port, ssl=True, ssl_ca_certs=str(self.authority.file), protocol=2)
+            node = redis.Redis("localhost", port, protocol=2, **tls)
             self._daemons.start(
                 f"redis-{number}", ["setpriv", "--pdeathsig=KILL", program, *words], _answers(node.ping)
             )
