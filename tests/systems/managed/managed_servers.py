@@ -128,7 +128,6 @@ class ManagedServers:
             settings[name] += f",LOGIN://{HOST}:{self._login_ports[broker.site]}"
         settings["listener.security.protocol.map"] += ",LOGIN:SASL_PLAINTEXT"
         settings["create.topic.policy.class.name"] = "TopicPolicy"
-        settings["log.flush.interval.messages"] = 1  # One replica needs this, and the policy refuses it for a topic.
         settings["listener.name.login.sasl.enabled.mechanisms"] = "OAUTHBEARER"
         prefix = "listener.name.login.oauthbearer."
         settings[f"{prefix}connections.max.reauth.ms"] = _SESSION_MS

@@ -172,8 +172,7 @@ class WithoutDeleteRecords(BrokerProxy):
 
 def test_a_cluster_without_delete_records_is_told_which_request_it_lacks(site):
     with WithoutDeleteRecords() as proxy:
-        # The policy refuses `flush.messages`, which a topic with one replica needs.
-        here = site("serverless", POLICY | {"log.flush.interval.messages": 1}, proxy=proxy)
+        here = site("serverless", POLICY, proxy=proxy)
         here.succeeds("setup", "apply", "--partitions", "1")
         with pytest.raises(UsageError, match="does not support the request DeleteRecords") as raised:
             delete_before(here.settings, "serverless.input", 0, 1)

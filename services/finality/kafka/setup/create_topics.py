@@ -155,6 +155,7 @@ def require_usable(admin: AdminClient, site: KafkaSite, plans: list[TopicPlan], 
         warn(f"the topic settings of {where} were not checked: {error}")
         return
     # All topics exist by now, although one broker may learn of that late.
+    found = [row for row in found if row.setting != "topic" and not row.is_harmless]
     found += broker_limits(site.settings, admin)
     if not found:
         return
