@@ -117,6 +117,7 @@ THREADS = {
     "api/analysis/worker.py": "the connection to a worker process",
     "api/analysis/worker_main.py": "the connection to the API",
     "tests/unit/api/test_worker_pool.py": "two tenants call at once",
+    "tests/unit/redis/test_private_authority.py": "the server takes part in the handshake while the client blocks",
     "tests/bench/bench_tenants.py": "one tenant sends requests while another's jobs fail",
     "runtime/cached_results.py": "a question to all sites takes seconds; requests get the last answer",
     "tests/unit/api/test_tenant_shares.py": "one tenant holds a slot while another asks for one",
