@@ -7,9 +7,10 @@ import os
 import sqlite3
 import tarfile
 import time
+from calendar import SATURDAY, SUNDAY
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
-from datetime import datetime
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import quote
@@ -416,10 +417,23 @@ def check_stored_series(folder: Path, managed: Managed) -> None:
         assert mail["paused"].items() >= pause.items()
 
 
+def is_in_maintenance_window() -> bool:
+    """Whether the samples' repeating pause is in effect. It begins on Saturdays at 22:00 UTC and lasts three hours."""
+    now = datetime.now(UTC)
+    return (now.weekday(), now.hour) in {(SATURDAY, 22), (SATURDAY, 23), (SUNDAY, 0)}
+
+
 def check_stored_series_of_version_5(folder: Path, stored: Path) -> None:
     """A series keeps its repeating pause, another its new name, and a deleted one stays deleted."""
+    old = json.loads((stored / "load.json").read_text())
+    was_in_window = is_in_maintenance_window()
     load = ask(folder, "series", "show", "load", "--tenant", "acme", "--json").document
-    assert lacking([json.loads((stored / "load.json").read_text())], [load]) == []
+    # `paused` is not stored. It shows the window of the repeating pause that is open now.
+    assert bool(load["paused"]) in (was_in_window, is_in_maintenance_window())
+    if load["paused"]:
+        assert load["paused"]["reason"] == old["repeating_pause"]["reason"]
+        old["paused"] = load["paused"]
+    assert lacking([old], [load]) == []
     assert ask(folder, "series", "show", "renamed", "--json").document["renamed_from"] == ["other"]
     assert "there is no series 'cleanup'" in finality("series", "show", "cleanup", folder=folder).err
 
