@@ -11,6 +11,7 @@ import pytest
 from promises.virtual.outages import OUTAGE_S
 from support.tree import ROOT
 
+pytestmark = pytest.mark.release
 ROUTINE = ("none", "restart serve", "switchover", "second-validator")
 OUTAGES = {  # the alert's group, its name in the site's status, and whether the heartbeat stops
     "kafka": ("primary/outcomes", "KAFKA_UNREACHABLE", True),

@@ -41,6 +41,7 @@ def test_shrinking_keeps_only_necessary_steps_and_choices():
         assert smallest == Story(story.seed, (ContractDesign(objective=smallest.designs[0].objective),), steps)
 
 
+@pytest.mark.release
 def test_the_command_shrinks_a_story_with_a_planted_bug(tmp_path):
     steps = (Step("run", 0, {"ending": "failed"}), Step("wait"), Step("read_report"), Step("run"))
     story = Story("1.1", (ContractDesign(owner="payments"),), steps)

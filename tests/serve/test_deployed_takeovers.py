@@ -159,14 +159,8 @@ def deploy(stack1, tmp_path):
             future.exception(30)
 
 
-@pytest.mark.parametrize(
-    "layout",
-    [
-        pytest.param(chart, marks=pytest.mark.release),
-        systemd,
-        pytest.param(serve_with_slots, marks=pytest.mark.release),
-    ],
-)
+@pytest.mark.release
+@pytest.mark.parametrize("layout", [chart, systemd, serve_with_slots])
 def test_switchover_failover_and_both_failbacks_need_only_the_runbooks(layout, deploy, tmp_path):
     with operating(deploy(layout), tmp_path) as operator:
         operator.switch_over_and_back()
