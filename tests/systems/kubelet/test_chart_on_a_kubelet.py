@@ -197,7 +197,10 @@ def test_each_way_to_end_gives_its_outcome_cause_and_node(release):
     until(lambda: not shell(cluster, pods), "the suspended Job's Pod to go")
     release.change(space, "paused", suspend=False)
     shows(release, space, "phase", {"paused": "RUNNING"})
-    shell(cluster, f"kubectl -n {space} exec job/paused -- sh -c 'kill $(pidof sleep)' || true")
+    inside = f"kubectl -n {space} exec job/paused --"
+    # A Job is active before its container has started. The end of that container can also break off the `kill`.
+    pid = until(lambda: shell(cluster, f"{inside} pidof sleep 2>/dev/null || true").strip(), "the resumed container")
+    shell(cluster, f"{inside} sh -c 'kill {pid}' || true")
 
     causes = {
         "backoff": "container work exited with 1",

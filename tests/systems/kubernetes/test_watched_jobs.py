@@ -6,6 +6,7 @@ import json
 import signal
 import time
 
+from finality.features.kubernetes.finalizer import FINALIZER
 from serve.own_topics import command
 from serve.served import write_config
 from support.cases.running import finality
@@ -128,6 +129,8 @@ def test_no_job_with_a_ttl_of_zero_is_lost_to_kills_and_a_restart_of_the_api_ser
         started[-1].kill()
         run(names[300:], is_created=True)
         until(lambda: all("deletionTimestamp" in job["metadata"] for job in left()), "the TTL to expire")
+        # Kubernetes' garbage collector can stall on a Job whose Pods it was deleting when the API server went away.
+        until(lambda: [job["metadata"]["finalizers"] for job in left()] == [[FINALIZER]] * 200, "the Pods' deletion")
         cluster.kill_api()
         start()
         cluster.start_api()
