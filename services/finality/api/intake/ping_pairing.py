@@ -140,7 +140,9 @@ class OpenRuns:
             if self._reading is None or is_new:
                 self._reading = asyncio.create_task(self._read_new())
                 self._reading.add_done_callback(_ignore_error)
-            await _in_time(asyncio.shield(self._reading))
+            reading = self._reading
+            await _in_time(asyncio.wait([reading]))  # `shield` would log a traceback for an error after the timeout.
+            reading.result()
             if is_new:
                 return
 
