@@ -24,6 +24,8 @@ from support.servers.proxy import FaultProxy, Pair
 DROPPED = -1.0
 _REQUEST = struct.Struct(">hhi")
 _ANSWER = struct.Struct(">i")
+_HEADER_BYTES = 200
+_BROKERS_AT = 9  # in a Metadata response since version 9, after the correlation ID, its tags and the throttle time
 
 
 class Api(IntEnum):
@@ -31,6 +33,7 @@ class Api(IntEnum):
 
     PRODUCE = 0
     FETCH = 1
+    METADATA = 3
     OFFSET_COMMIT = 8
     INIT_PRODUCER_ID = 22
     END_TXN = 26
@@ -44,6 +47,8 @@ class BrokerProxy(FaultProxy):
         self.fault_counts: Counter[Api] = Counter()
         self._faults: dict[int, float] = {}
         self._pending: dict[Pair, dict[int, int]] = {}  # correlation id -> api key, for each connection
+        self._requests: dict[Pair, bytes] = {}  # the start of each connection's last request, with its client's ID
+        self._misled_client: bytes | None = None
 
     def delay_or_drop(self, api: Api, delay_s: float = DROPPED) -> None:
         """From now on, delay or drop the responses of this type.
@@ -52,8 +57,13 @@ class BrokerProxy(FaultProxy):
         """
         self._faults[api] = delay_s
 
+    def list_no_broker(self, client: str) -> None:
+        """From now on, remove the only broker from the Metadata responses to clients whose ID contains this text."""
+        self._misled_client = client.encode()
+
     def heal(self) -> None:
-        """Stop delaying and dropping responses."""
+        """Stop delaying, dropping and changing responses."""
+        self._misled_client = None
         self._faults = {}
 
     def rewrite_response(self, api: int, frame: bytes) -> bytes:
@@ -69,12 +79,18 @@ class BrokerProxy(FaultProxy):
                 frame = await reader.readexactly(int.from_bytes(size, "big"))
             except asyncio.IncompleteReadError:
                 self._pending.pop(pair, None)
+                self._requests.pop(pair, None)
                 return b""
             if not is_answer:
                 api, _, correlation = _REQUEST.unpack_from(frame)
                 asked[correlation] = api
+                self._requests[pair] = frame[:_HEADER_BYTES]
                 return size + frame
             api = asked.pop(_ANSWER.unpack_from(frame)[0], -1)
+            client = self._misled_client
+            if api == Api.METADATA and client is not None and client in self._requests.get(pair, b""):
+                frame = _without_the_broker(frame)
+                return len(frame).to_bytes(4, "big") + frame
             delay_s = self._faults.get(api)
             if delay_s is None:
                 return size + self.rewrite_response(api, frame)
@@ -82,6 +98,13 @@ class BrokerProxy(FaultProxy):
             if delay_s != DROPPED:
                 await asyncio.sleep(delay_s)
                 return size + frame
+
+
+def _without_the_broker(frame: bytes) -> bytes:
+    """A broker's entry has an ID, a host with its length plus one, a port, no rack and no tags."""
+    assert frame[_BROKERS_AT] == 2, "a compact array starts with its length plus one"
+    host_at = _BROKERS_AT + 5
+    return frame[:_BROKERS_AT] + b"\1" + frame[host_at + frame[host_at] + 6 :]
 
 
 @contextmanager

@@ -39,6 +39,7 @@ from finality.core.records import Record, committed_under
 from finality.kafka.client.concurrent_calls import call_in_background, map_concurrently
 from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.errors import TopicAbsent, meaning, translate
+from finality.kafka.client.lost_brokers import LostBrokers
 from finality.kafka.client.read_to_end import describe, start_offsets, watermarks_of
 from finality.kafka.client.reader import CONSUMER, LASTING, record_of
 from finality.kafka.client.topic_ids import TopicIds
@@ -125,7 +126,9 @@ class KafkaGroupReader:
         self._polling = Lock()
         self._markers = TrailingMarkers()
         config = {**CONSUMER, **LASTING, **_GROUP, "group.id": group, "session.timeout.ms": session_ms}
-        self._consumer, self.events = open_consumer(settings, group, config | (_QUICK if is_quick else {}))
+        self._group = group
+        self._config = config | (_QUICK if is_quick else {})
+        self._open_client()
         self._idle_topic = idle_topic
         self._is_idle = False
         self._rewind = rewind
@@ -133,6 +136,7 @@ class KafkaGroupReader:
         self._wanted = list(topics) or ["^" + prefix.replace(".", "[.]") + ".+"]
         self._is_member = self._must_rejoin = False
         self._committing: Future[object] | None = None
+        self._was_commit_late = False  # since the last poll
 
     def poll(self, limit: int, timeout_s: float) -> list[RawRecord]:
         """Return up to `limit` records of the currently assigned partitions.
@@ -141,6 +145,7 @@ class KafkaGroupReader:
         cluster is unreachable.
         """
         self._await_commit()
+        self._replace_lost_client()
         if self._is_idle:
             self._is_idle = self._is_member = False
             self._must_rejoin = any(row.topic != self._idle_topic for row in self._consumer.assignment())
@@ -153,6 +158,7 @@ class KafkaGroupReader:
         with suppress(Retry):
             self.commit(self._markers.due(self._held.values()))
         self._await_commit()
+        self._was_commit_late = False
         with self._polling:
             self._note_ends()
             messages = self._consume(limit, timeout_s)
@@ -246,6 +252,7 @@ class KafkaGroupReader:
         """
         if self._is_committing:
             return
+        self._replace_lost_client()
         if not self._is_idle:
             self._is_idle = True
             if self._idle_topic:
@@ -264,8 +271,12 @@ class KafkaGroupReader:
             for place, offset in offsets
         ]
         self._await_commit()
+        if self._was_commit_late:  # Only a poll shows that the client has lost its brokers.
+            raise Retry("offsets were not committed, because the previous commit got no answer in time")
         self._committing = call_in_background(partial(self._consumer.commit, offsets=places, asynchronous=False))
+        self._was_commit_late = True
         self._await_commit(_CALL_S)
+        self._was_commit_late = False
         try:
             self._committing.result()
             self._markers.committed(offsets)
@@ -281,6 +292,20 @@ class KafkaGroupReader:
             call_in_background(self._consumer.close).result(_CALL_S)
         except (KafkaException, RuntimeError, TimeoutError) as error:
             self.events.last = str(error)
+
+    def _open_client(self) -> None:
+        brokers = LostBrokers()
+        self._consumer, self.events = open_consumer(self._settings, self._group, self._config | brokers.options)
+        self._brokers = brokers
+
+    def _replace_lost_client(self) -> None:
+        """Join the group with a new client if the present one will never connect again."""
+        if self._brokers.are_all_lost:
+            lost = self._consumer
+            self._open_client()
+            self._is_member = self._is_idle = False
+            self.rejoin()
+            call_in_background(lost.close)
 
     @property
     def _is_committing(self) -> bool:
@@ -431,6 +456,8 @@ class KafkaGroupReader:
         )
 
     def _revoked(self, consumer: Consumer, partitions: list[TopicPartition]) -> None:
+        if consumer is not self._consumer:  # A replaced client is closing.
+            return
         for row in partitions:
             place = self._held.pop((row.topic, row.partition), None)
             if place is not None:
