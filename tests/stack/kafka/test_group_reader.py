@@ -111,7 +111,7 @@ def test_the_lag_is_reported_while_another_thread_polls(kafka: KafkaCase) -> Non
         may_return.wait(TIMEOUT_S)
         return []
 
-    one.reader._consumer = busy = Mock(wraps=consumer, consume=consume)
+    one.reader._client = busy = Mock(wraps=consumer, consume=consume)
     with ThreadPoolExecutor(1) as pool:
         polled = pool.submit(one.reader.poll, 1, 0.1)
         assert is_inside.wait(TIMEOUT_S)

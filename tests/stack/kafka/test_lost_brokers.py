@@ -2,7 +2,7 @@
 
 A cluster's only broker gives that answer for a moment when it wakes up after a pause of ten seconds, because it has
 been fenced. A proxy removes the broker from the responses here, so that the reader cannot miss that moment. The
-client loses its next bootstrap only in a race on a busy machine, so these tests turn that bootstrap off.
+client fails to return to its bootstrap servers only in a race, so these tests turn that return off.
 """
 
 import time
@@ -52,8 +52,8 @@ def test_a_reader_whose_client_has_dropped_all_brokers_reads_again(role, proxy, 
         time.sleep(1.5)
         proxy.heal()
         if role == "idle":
-            first = reader.events
+            first = reader._client
             reader.rejoin()
-            until(lambda: reader.events is not first, "a new client before the next takeover", reader.idle, 20)
+            until(lambda: reader._client is not first, "a new client before the next takeover", reader.idle, 20)
         kafka.fill(source, [b"after"])
         until(lambda: has_read(b"after"), "the second record", timeout_s=40)

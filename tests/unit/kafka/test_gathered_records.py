@@ -78,7 +78,7 @@ def offsets(reader: KafkaGroupReader) -> list[int]:
 
 
 def test_the_first_record_ends_the_wait(reader):
-    reader._consumer = consumer = Consumer(lambda: [Message(7)], lambda: [Message(8)])
+    reader._client = consumer = Consumer(lambda: [Message(7)], lambda: [Message(8)])
     assert offsets(reader) == [7, 8]
     (first, wait), (rest, moment) = consumer.asked
     assert first == 1
@@ -91,7 +91,7 @@ def test_error_after_a_record_is_raised_on_the_next_poll(reader):
     def fail() -> list[Message]:
         raise KafkaException(KafkaError(KafkaError._ALL_BROKERS_DOWN))
 
-    reader._consumer = Consumer(lambda: [Message(7)], fail)
+    reader._client = Consumer(lambda: [Message(7)], fail)
     assert offsets(reader) == [7]
     with pytest.raises(FinalityError):
         reader.poll(100, 0.1)
@@ -103,5 +103,5 @@ def test_record_fetched_before_reassignment_is_discarded(reader):
         reader._opened.append((PLACE, 5))
         return [Message(5)]
 
-    reader._consumer = Consumer(lambda: [Message(7)], assign_again)
+    reader._client = Consumer(lambda: [Message(7)], assign_again)
     assert offsets(reader) == [5]

@@ -106,7 +106,7 @@ class KafkaGroupReader:
         idle_topic: str = "",
         rewind: Rewind | None = None,
     ) -> None:
-        """Create the consumer without joining the group yet. Raises `UsageError` for a topic that does not exist."""
+        """The first poll joins the group. Raises `UsageError` for a topic that does not exist."""
         self._settings = settings
         self._where = f"the group {group} at {settings.servers}"
         self._prefix = prefix
@@ -128,7 +128,8 @@ class KafkaGroupReader:
         config = {**CONSUMER, **LASTING, **_GROUP, "group.id": group, "session.timeout.ms": session_ms}
         self._group = group
         self._config = config | (_QUICK if is_quick else {})
-        self._open_client()
+        self._client: Consumer | None = None
+        self._brokers = LostBrokers()
         self._idle_topic = idle_topic
         self._is_idle = False
         self._rewind = rewind
@@ -288,23 +289,26 @@ class KafkaGroupReader:
 
     def close(self) -> None:
         """Leave the group. If its coordinator does not respond, the membership ends with the session's timeout."""
-        try:
-            call_in_background(self._consumer.close).result(_CALL_S)
-        except (KafkaException, RuntimeError, TimeoutError) as error:
-            self.events.last = str(error)
+        if self._client is not None:
+            with suppress(KafkaException, RuntimeError, TimeoutError):
+                call_in_background(self._client.close).result(_CALL_S)
 
-    def _open_client(self) -> None:
-        brokers = LostBrokers()
-        self._consumer, self.events = open_consumer(self._settings, self._group, self._config | brokers.options)
-        self._brokers = brokers
+    @property
+    def _consumer(self) -> Consumer:
+        """The client, which is opened at its first use, because its statistics pile up until it is polled."""
+        if self._client is None:
+            self._client, _ = open_consumer(self._settings, self._group, self._config | self._brokers.options)
+        return self._client
 
     def _replace_lost_client(self) -> None:
         """Join the group with a new client if the present one will never connect again."""
         if self._brokers.are_all_lost:
-            lost = self._consumer
-            self._open_client()
             self._is_member = self._is_idle = False
             self.rejoin()
+            with self._polling:
+                lost = self._consumer
+                self._client = None
+            self._brokers = LostBrokers()
             call_in_background(lost.close)
 
     @property
@@ -456,7 +460,7 @@ class KafkaGroupReader:
         )
 
     def _revoked(self, consumer: Consumer, partitions: list[TopicPartition]) -> None:
-        if consumer is not self._consumer:  # A replaced client is closing.
+        if consumer is not self._client:  # A replaced client is closing.
             return
         for row in partitions:
             place = self._held.pop((row.topic, row.partition), None)

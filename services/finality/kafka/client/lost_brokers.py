@@ -1,17 +1,19 @@
 """Notices that a Kafka client has dropped all its brokers, and will never connect again.
 
 While every broker of a cluster is fenced, for example a single one just after a pause of ten seconds, the metadata
-lists no broker. librdkafka 2.17 then drops all brokers that it knows, and schedules a new bootstrap. If that happens
-before it has finished handling the response, it cancels the bootstrap again, and reports no error. Only its statistics
-show this state. During an ordinary outage, they still list the brokers.
+lists no broker. librdkafka 2.17 then drops all brokers that it knows, and returns to the bootstrap servers once their
+threads have ended. Sometimes a leftover reference keeps a thread alive, so that never happens. It reports no error.
+The statistics then show that broker in the state INIT for ever. In an ordinary outage, the client keeps connecting.
 """
 
 from __future__ import annotations
 
+from typing import Any
+
 import orjson
 
 _EVERY_MS = 5_000
-_USABLE = ("configured", "learned")  # The client's other entries stand for no address of their own.
+_UNUSED_US = 3_000_000  # A consumer without a coordinator tries to connect at least once a second.
 
 
 class LostBrokers:
@@ -27,4 +29,11 @@ class LostBrokers:
 
     def _read(self, statistics: str) -> None:
         brokers = orjson.loads(statistics)["brokers"].values()
-        self.are_all_lost = not any(broker["source"] in _USABLE for broker in brokers)
+        self.are_all_lost = all(map(_is_unused, brokers))
+
+
+def _is_unused(broker: dict[str, Any]) -> bool:
+    """Whether the client neither has nor attempts this connection. That to the coordinator depends on the others."""
+    if broker["source"] == "logical":
+        return bool(broker["state"] != "UP")
+    return bool(broker["state"] == "INIT" and broker["stateage"] >= _UNUSED_US)
