@@ -35,3 +35,10 @@ def test_a_client_between_two_attempts_to_connect_is_kept():
 
 def test_a_client_that_needs_only_its_coordinator_is_kept():
     assert not is_lost(("learned", "INIT", 60), ("logical", "UP", 60))
+
+
+@pytest.mark.parametrize("statistics", ['{"client_id": "a"b"}', '{"brokers": {"1": {"source": "learned"}}}'])
+def test_unreadable_statistics_raise_nothing_and_keep_the_client(statistics):
+    watch = LostBrokers()
+    watch.options["stats_cb"](statistics)
+    assert not watch.are_all_lost

@@ -8,6 +8,7 @@ The statistics then show that broker in the state INIT for ever. In an ordinary 
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Any
 
 import orjson
@@ -28,8 +29,9 @@ class LostBrokers:
         return {"statistics.interval.ms": _EVERY_MS, "stats_cb": self._read}
 
     def _read(self, statistics: str) -> None:
-        brokers = orjson.loads(statistics)["brokers"].values()
-        self.are_all_lost = all(map(_is_unused, brokers))
+        with suppress(ValueError, KeyError):  # A callback that raises would drop fetched messages.
+            brokers = orjson.loads(statistics)["brokers"].values()
+            self.are_all_lost = all(map(_is_unused, brokers))
 
 
 def _is_unused(broker: dict[str, Any]) -> bool:
