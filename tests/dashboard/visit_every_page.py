@@ -210,6 +210,8 @@ def every_button_shows_its_state(browser: Browser, base: str) -> list[str]:
     """Each button, dialog and download shows progress while the server hangs, and the error when it fails."""
     team = Team(browser, base)
     control_time(team)
+    # A page refreshes two seconds after its stream has connected, and those requests would count as a button's.
+    team.context.add_init_script("window.EventSource = class extends EventTarget { close() {} }")
     team.contract("load", {"settle": "none", "objective": {"met": "90%", "over": "7d"}})
     report_runs(team, ("load", "1", "FAILED"), ("plain", "1", "SUCCEEDED"), ("gone", "1", "SUCCEEDED"))
     team.wait(90)
