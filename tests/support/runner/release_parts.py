@@ -12,6 +12,8 @@ _HUNG = ("-o", "faulthandler_timeout=3600", "-o", "faulthandler_exit_on_timeout=
 PYTEST = (sys.executable, "-m", "pytest", "-p", "support.runner.resuming", "-rfEs", *_HUNG)
 _SIMULATOR_SEEDS = 1_000
 _JUDGE_SEEDS = 60
+# This test takes all cores for half an hour, so any test that ran beside it would time out.
+_OVERLOAD = "tests/serve/test_automatic_failover.py::test_half_an_hour_of_overload_on_every_core_causes_no_failover"
 
 
 def first_seed(version: str) -> int:
@@ -35,7 +37,10 @@ def release_parts() -> dict[str, list[list[str]]]:
             [*without_accelerator, *PYTEST, "-n2", "-m", "not slow or slow(also_in_python=True)", *fold_tests],
             [*without_accelerator, *simulate, "--seeds", "20"],
         ],
-        "servers": [[*PYTEST, "-n2", "-m", "release and servers", *own_parts]],
+        "servers": [
+            [*PYTEST, "-n2", "-m", "release and servers", f"--deselect={_OVERLOAD}", *own_parts],
+            [*PYTEST, "-m", "release", _OVERLOAD],
+        ],
         "containers": [[*PYTEST, "-m", "release", "tests/containers"]],
         # Each outside system gets a process of its own, which ends that system's session fixtures.
         "systems": [[*PYTEST, "-m", "release", f"tests/systems/{name}"] for name in systems],
