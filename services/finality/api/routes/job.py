@@ -55,7 +55,11 @@ Key = Annotated[
 HistoryLimit = Annotated[
     int | None, Parameter(ge=1, le=10_000, description="The number of newest entries to list. The default is all.")
 ]
-Before = Annotated[int | None, Parameter(ge=0, description="List only the entries with a lower `index`.")]
+Before = Annotated[
+    int | None,
+    # Litestar leaves a bound of 0 on an optional parameter out of the document.
+    Parameter(ge=0, description="List only the entries with a lower `index`.", schema_extra={"minimum": 0}),
+]
 Ask = Request[Any, Any, Any]
 
 
