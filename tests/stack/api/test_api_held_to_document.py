@@ -55,9 +55,17 @@ include-path-regex = "^/api/v1/(destinations|monitors|summaries)/"
 parameters = { "query.site" = "primary" }
 checks.positive_data_acceptance.enabled = false
 
-[[operations]]  # A label must have the form name=value.
-include-path-regex = "^/api/v1/series(/metrics)?$"
+[[operations]]  # A label must have the form name=value, and two labels must not share a name.
+include-path-regex = "^/api/v1/(series(/metrics)?|approvals|at-risk)$"
 parameters = { "query.label" = "team=data" }
+
+[[operations]]  # A cause is a JSON object with known keys, and `counted` needs a tenant and a contract.
+include-path-regex = "^/api/v1/jobs(.csv|.ndjson)?$"
+parameters = { "query.cause" = "{}", "query.counted" = "" }
+
+[[operations]]  # A correction must be a valid event in the format of its source.
+include-path = "/api/v1/dead-letters/corrections/{source}"
+checks.positive_data_acceptance.enabled = false
 
 [[operations]]  # The agent's report is internal, so the document gives only an example.
 include-path = "/api/v1/agent-reports"
