@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -10,16 +11,24 @@ import pytest
 from finality.lab.stack import Stack
 from support.command import finality
 from support.configuration_page import EXAMPLE
+from support.servers.redis_servers import RedisServer, flavours
 
 pytestmark = pytest.mark.release
 
 
-def test_the_example_starts(stack1: Stack, tmp_path: Path) -> None:
+@pytest.fixture
+def witness() -> Iterator[RedisServer]:
+    with RedisServer(flavours()["valkey"]) as server:
+        yield server
+
+
+def test_the_example_starts(stack1: Stack, witness: RedisServer, tmp_path: Path) -> None:
     text = EXAMPLE.replace('namespace = "finality"', 'namespace = "page"')
     for shown, here in (
         (r'"kafka-\d[^"]*"', f'"{stack1.primary.bootstrap}"'),
         (r'"kafka-dr[^"]*"', f'"{stack1.dr.bootstrap}"'),
-        (r'"redis://[^"]*"', f'"{stack1.redis_url}"'),
+        (r'"redis://redis-witness[^"]*"', f'"{witness.url}"'),
+        (r'"redis://redis-[^"]*"', f'"{stack1.redis_url}"'),
     ):
         text, count = re.subn(shown, here, text)
         assert count
