@@ -1,4 +1,4 @@
-"""Behind Debian's nginx with a plain `proxy_pass`, nobody gets anonymous access, and cookies are `Secure`."""
+"""Behind Debian's nginx with a plain `proxy_pass`, nobody reads without a token, and cookies are `Secure`."""
 
 from __future__ import annotations
 
@@ -35,6 +35,7 @@ http {{
   }}
 }}
 """
+BROWSER = {"Origin": "https://finality.example.org", "Sec-Fetch-Site": "same-origin"}
 
 
 def test_requests_through_nginx_are_not_local(tmp_path: Path) -> None:
@@ -62,6 +63,7 @@ def test_requests_through_nginx_are_not_local(tmp_path: Path) -> None:
         assert client.get(f"http://{server.address}/api/v1/session").json()["role"] == "admin"
         assert [client.get(url).status_code for url in proxied] == [401, 401]
         token = case.add("admin", None).text
-        for url in proxied:
-            cookies = client.post(url, json={"token": token}).headers.get_list("set-cookie")
+        # Over HTTP/1.1, only the browser's Origin tells nginx from another user of this machine.
+        for url, headers in ((proxied[0], {}), (proxied[0], BROWSER), (proxied[1], BROWSER)):
+            cookies = client.post(url, json={"token": token}, headers=headers).headers.get_list("set-cookie")
             assert ["; secure" in cookie.lower() for cookie in cookies] == [True, True]
