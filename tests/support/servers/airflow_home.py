@@ -46,6 +46,7 @@ class AirflowHome:
             "AIRFLOW__CORE__DAGBAG_IMPORT_TIMEOUT": "300",
             "AIRFLOW__CORE__EXECUTION_API_SERVER_URL": f"{self.url}/execution/",
             "AIRFLOW__CORE__LOAD_EXAMPLES": "false",
+            "AIRFLOW__DAG_PROCESSOR__STALE_DAG_THRESHOLD": "3600",  # after 50 s of slow parsing it would hide a DAG
             "AIRFLOW__OPENLINEAGE__EXECUTION_TIMEOUT": "300",  # after 10 s it would drop an event
             "AIRFLOW__OPENLINEAGE__TRANSPORT": json.dumps(transport),
             "AIRFLOW__WORKERS__EXECUTION_API_TIMEOUT": "120",  # The first request to a new API is slow.
@@ -86,10 +87,15 @@ class AirflowHome:
 
     def close(self) -> None:
         """Stop all running processes."""
-        for running in self.running:
-            running.signal(signal.SIGTERM)
         try:
-            until(lambda: all(running.code is not None for running in self.running), "the end of Airflow")
+            self._stop()
+        except AssertionError:  # The scheduler ignores a signal that arrives while it calls a listener.
+            self._stop()
         finally:
             for running in self.running:
                 running.kill()
+
+    def _stop(self) -> None:
+        for running in self.running:
+            running.signal(signal.SIGTERM)
+        until(lambda: all(running.code is not None for running in self.running), "the end of Airflow")
