@@ -201,8 +201,8 @@ MUTANTS = (
     Mutant(
         "ingest begins before its site leads everywhere",
         INGEST,
-        "return self._open_in == log.last[0]",
-        "return True",
+        "(not log.is_forced or is_open(log.last[0]))",
+        "True",
         needs_corpus=True,
     ),
     Mutant(
@@ -232,7 +232,7 @@ def hunt(mutant: Mutant, seeds: int = MAX_SEEDS, processes: int = 0) -> Caught:
             "--json",
             "--until-broken",
             "--seeds",
-            str(seeds),
+            "1" if mutant.needs_corpus else str(seeds),
             "--faults",
             mutant.faults,
         ]
